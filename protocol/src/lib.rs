@@ -19,6 +19,7 @@ mod live;
 mod load_part;
 pub mod measurements;
 mod names;
+pub mod needed_variables;
 pub mod parts;
 mod report;
 mod script_errors;

@@ -84,7 +84,7 @@ impl Manifest {
             if let Some(changes) = &options.pod {
                 manifest.change_pods(changes);
             }
-            manifest.check_variables_left_here(options.dry_run)?;
+            manifest.check_variables_left_here(options)?;
             if !options.dry_run {
                 manifest.check_passed_values()?;
             }

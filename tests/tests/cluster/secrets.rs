@@ -164,6 +164,29 @@ fn the_cure_for_a_quota_without_secrets_works() {
 }
 
 #[test]
+fn a_pod_with_env_from_must_have_the_variables_of_the_shell() {
+    let job = Job::new("env-from", 1);
+    kubectl(&[
+        "-n",
+        &job.name,
+        "create",
+        "secret",
+        "generic",
+        "shop",
+        "--from-literal=ENOUGH=1",
+    ]);
+    let pod = "--pod={spec: {containers: [{name: k6, envFrom: [{secretRef: {name: shop}}]}]}}";
+    let mut command = run(&job, "load.js");
+    command.arg(pod).env("ENOUGH", "1").env("DURATION", "2s");
+    let output = Process::start(&mut command).ends_with(64);
+    assert!(output.contains("-e DURATION") && output.contains("env -u DURATION"), "{output}");
+    assert!(!output.contains("ENOUGH") && job.target.all_requests().is_empty(), "{output}");
+
+    let output = Process::start(command.env_remove("DURATION").arg("--replace")).ends_with(0);
+    assert!(!output.contains("ENOUGH"), "{output}");
+}
+
+#[test]
 fn only_the_terminal_has_the_last_line_of_a_failed_entrypoint() {
     let job = Job::new("last-line", 1);
     let directory = tempfile::tempdir().unwrap();

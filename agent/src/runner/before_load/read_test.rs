@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
+use super::check_variables::check_variables;
 use super::claim_test::Claim;
 use super::wait_for_start::end_if_not_needed;
 use crate::agent_options::{ClockSource, RunOptions, TimeSource};
@@ -50,6 +51,7 @@ pub async fn read_test(
         .map_err(|error| EndReason::Usage(error.to_string()))?;
     options.clock.api_server = greeting.api_server_clock;
     check_split(&options)?;
+    check_variables(&command)?;
     check_time_source(&options.clock)?;
 
     // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.

@@ -262,7 +262,7 @@ fn a_variable_of_the_shell_that_the_script_reads_must_reach_the_runners() {
         ("__ENV.PASSWORD", "--env=PASSWORD", 69, false),
         ("__ENV.PASSWORD", "--env=PASSWORD=a", 69, false),
         ("__ENV.PASSWORD", own_value, 69, false),
-        ("__ENV.PASSWORD", own_secret, 69, true),
+        ("__ENV.PASSWORD", own_secret, 69, false),
         ("__ENV.PASSWORD", "--dry-run", 0, true),
         ("const name = 'PASSWORD'; __ENV[name]", "", 69, true),
     ] {
@@ -272,5 +272,8 @@ fn a_variable_of_the_shell_that_the_script_reads_must_reach_the_runners() {
         assert_eq!(output.contains("-e PASSWORD"), is_named, "{code} {option}: {output}");
         assert_eq!(output.contains("env -u PASSWORD"), exit_code == 64, "{output}");
         assert_eq!(shop.server.job().is_some(), exit_code == 69, "{output}");
+        let job = shop.server.job().unwrap_or_default().to_string();
+        let for_agent = r#"{"name":"TMINUS_NEEDED_VARIABLES","value":"PASSWORD"}"#;
+        assert_eq!(job.contains(for_agent), option == own_secret, "{job}");
     }
 }

@@ -9,10 +9,12 @@ use bundle::{Effect, with_file_of_variable};
 use model::{Error, check};
 use program::guessed_k6::read_command;
 use program::{K6Command, warn_once};
+use protocol::needed_variables::{NEEDED_VARIABLES, advice_to_pass, advice_to_unset};
+use serde_json::json;
 
 use crate::JobOptions;
-use crate::manifest::lists::items;
-use crate::manifest::{Manifest, pod_spec};
+use crate::manifest::lists::{append, items};
+use crate::manifest::{Manifest, pod_spec, pod_spec_mut};
 
 /// k6 reads its options from variables that begin with this.
 const PREFIX_OF_OPTIONS: &str = "K6_";
@@ -139,11 +141,9 @@ fn effect_of(
 impl Manifest {
     /// Fails if the runners would run another test than plain k6 does here, and warns if they might. Call this after
     /// `--pod` has had its chance to set variables.
-    pub fn check_variables_left_here(&self, is_dry_run: bool) -> Result<(), Error> {
+    pub fn check_variables_left_here(&mut self, options: &JobOptions) -> Result<(), Error> {
         let container = &pod_spec(&self.job)["containers"][0];
-        // The user may edit a printed manifest, and only the cluster knows the variables of `envFrom`.
-        let may_get_more = is_dry_run || !items(&container["envFrom"]).is_empty();
-        let mut refused = Vec::new();
+        let mut needed = Vec::new();
         let mut doubtful = Vec::new();
         for (name, effect) in &self.variables_set_here {
             if items(&container["env"])
@@ -152,8 +152,9 @@ impl Manifest {
             {
                 continue;
             }
-            if *effect == Effect::Certain && !may_get_more {
-                refused.push(name.as_str());
+            // The user may edit a printed manifest.
+            if *effect == Effect::Certain && !options.dry_run {
+                needed.push(name.as_str());
             } else {
                 doubtful.push(name.as_str());
             }
@@ -161,23 +162,19 @@ impl Manifest {
         if !doubtful.is_empty() {
             warn_once(advice_to_pass(&doubtful));
         }
+        if needed.is_empty() {
+            return Ok(());
+        }
+        let may_get_more = !items(&container["envFrom"]).is_empty();
         check(
-            refused.is_empty(),
-            format!(
-                "{}\nTo run the test without them: env -u {} tminus run …",
-                advice_to_pass(&refused),
-                refused.join(" -u ")
-            ),
-        )
+            may_get_more,
+            format!("{}\n{}", advice_to_pass(&needed), advice_to_unset(&needed)),
+        )?;
+        // Only a pod knows the variables of its `envFrom`, so its agent checks.
+        let names = json!({"name": NEEDED_VARIABLES, "value": needed.join(",")});
+        append(&mut pod_spec_mut(&mut self.job)["containers"][0]["env"], names);
+        Ok(())
     }
-}
-
-fn advice_to_pass(names: &[&str]) -> String {
-    format!(
-        "the runners do not get these variables, which are set here, and which the test reads: {}. To pass them on: -e {}",
-        names.join(", "),
-        names.join(" -e ")
-    )
 }
 
 /// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and
