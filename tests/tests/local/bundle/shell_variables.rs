@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, k6, program};
+use tminus_tests::{Process, k6, program, project};
 
 use super::api_server::{ApiServer, Trouble};
 use super::directory_with_k6;
@@ -12,6 +12,8 @@ use super::directory_with_k6;
 #[derive(Debug, PartialEq)]
 enum Treatment {
     Refused,
+    /// Refused with the advice for a file that would be lost, and without the one to pass the variable on.
+    FileRefused,
     Warned,
     Silent,
 }
@@ -23,7 +25,7 @@ fn treatment(directory: &TempDir, variable: &str, arguments: &str) -> Treatment 
     let server = ApiServer::start(Trouble::None, None);
     let mut command = Command::new(program("tminus"));
     command
-        .args(["run", "-n", "test", "--agent", "/bin/true"])
+        .args(["run", "-n", "test", "--ntp", "none", "--agent", "/bin/true"])
         .args(arguments.split_whitespace())
         .env(name, value)
         .env("KUBECONFIG", server.kubeconfig.path())
@@ -35,7 +37,13 @@ fn treatment(directory: &TempDir, variable: &str, arguments: &str) -> Treatment 
     if server.job().is_none() {
         assert_eq!(exit_code, 64, "{output}");
         assert!(output.contains(&format!("env -u {name} tminus")), "{output}");
-        Treatment::Refused
+        let advises_passing = output.contains(&format!("-e {name}"));
+        assert_ne!(output.contains("persistent volume"), advises_passing, "{output}");
+        if advises_passing {
+            Treatment::Refused
+        } else {
+            Treatment::FileRefused
+        }
     } else if output.contains(&format!("-e {name}")) {
         Treatment::Warned
     } else {
@@ -124,5 +132,29 @@ fn a_variable_that_changes_nothing_is_not_refused() {
         fs::write(directory.path().join("main.js"), script).unwrap();
         let found = treatment(&directory, variable, &format!("main.js -- {flags}"));
         assert_eq!(found, expected, "{variable} {code} {flags}");
+    }
+}
+
+#[test]
+fn an_output_of_the_shell_is_refused_with_advice_that_works() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("main.js"), "export default () => {}").unwrap();
+    let volume = project().join("examples/volume.yaml");
+    fs::copy(volume, directory.path().join("volume.yaml")).unwrap();
+    let on_volume = "K6_OUT=json=/samples/$(HOSTNAME).json";
+    for (variable, options, expected) in [
+        ("K6_OUT=json=samples.json", "", Treatment::FileRefused),
+        ("K6_OUT=json=samples.json", "-- --out json", Treatment::Silent),
+        ("K6_OUT=json=samples.json", "--pod volume.yaml", Treatment::FileRefused),
+        (on_volume, "--pod volume.yaml", Treatment::Refused),
+        (on_volume, "--pod volume.yaml -e K6_OUT", Treatment::Silent),
+        ("K6_OUT=experimental-prometheus-rw", "", Treatment::Refused),
+        ("K6_OUT=experimental-prometheus-rw", "-e K6_OUT", Treatment::Silent),
+        ("K6_SUMMARY_EXPORT=a.json", "", Treatment::Refused),
+        ("K6_SUMMARY_EXPORT=a.json", "-e K6_SUMMARY_EXPORT", Treatment::Silent),
+        ("K6_WEB_DASHBOARD_EXPORT=a.html", "", Treatment::FileRefused),
+    ] {
+        let found = treatment(&directory, variable, &format!("main.js {options}"));
+        assert_eq!(found, expected, "{variable} {options}");
     }
 }

@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use bundle::{Effect, with_file_of_variable};
 use model::{Error, check};
 use program::guessed_k6::read_command;
+use program::k6_command::is_false;
 use program::{K6Command, warn_once};
 use protocol::needed_variables::{NEEDED_VARIABLES, advice_to_pass, advice_to_unset};
 use serde_json::json;
@@ -20,14 +21,18 @@ use crate::manifest::{Manifest, pod_spec, pod_spec_mut};
 const PREFIX_OF_OPTIONS: &str = "K6_";
 /// These are often set for a whole machine or pipeline, and do not change the test.
 const HARMLESS_OPTIONS: [&str; 2] = ["K6_NO_COLOR", "K6_VERSION"];
-/// These set the load, unless k6 gets one of the flags beside them.
-const LOAD_OPTIONS: [(&str, &[&str]); 5] = [
+/// These set the load or an output, unless k6 gets one of the flags beside them.
+const MAIN_OPTIONS: [(&str, &[&str]); 7] = [
     ("K6_CONFIG", &["config"]),
     ("K6_DURATION", LENGTH_FLAGS),
     ("K6_ITERATIONS", LENGTH_FLAGS),
+    ("K6_OUT", &["out"]),
     ("K6_STAGES", LENGTH_FLAGS),
+    ("K6_SUMMARY_EXPORT", &["summary-export"]),
     ("K6_VUS", &["vus"]),
 ];
+/// This sets an output too, but has no flag of its own.
+const DASHBOARD_EXPORT: &str = "K6_WEB_DASHBOARD_EXPORT";
 /// Each of these makes k6 forget all other settings for a test's length.
 const LENGTH_FLAGS: &[&str] = &["duration", "iterations", "stage"];
 /// Each runner gets these from Kubernetes or from tminus.
@@ -116,7 +121,6 @@ fn effect_of(
             .iter()
             .any(|prefix| name.starts_with(prefix));
     let is_option = name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&name);
-    let load_option = LOAD_OPTIONS.iter().find(|(option, _flags)| *option == name);
     let script_sees_shell = k6.switch("include-system-env-vars") != Some(false);
     let on_script = read_by_script
         .get(name)
@@ -124,8 +128,7 @@ fn effect_of(
         .filter(|_| script_sees_shell);
     if is_set_in_pods {
         None
-    } else if let Some((_option, flags)) = load_option {
-        let is_overridden = k6.flag_names().any(|flag| flags.contains(&flag));
+    } else if let Some(is_overridden) = is_main_option_overridden(name, k6) {
         if is_overridden {
             on_script.map(|_| Effect::Possible)
         } else {
@@ -135,6 +138,33 @@ fn effect_of(
         on_script.map(|_| Effect::Possible)
     } else {
         on_script.or(is_option.then_some(Effect::Possible))
+    }
+}
+
+/// Whether the command makes k6 ignore a variable that sets the load or an output. `None` for any other variable.
+fn is_main_option_overridden(name: &str, k6: &K6Command) -> Option<bool> {
+    if name == DASHBOARD_EXPORT {
+        return Some(ignores_dashboard_export(k6));
+    }
+    let (_option, flags) = MAIN_OPTIONS
+        .iter()
+        .find(|(option, _flags)| *option == name)?;
+    Some(k6.flag_names().any(|flag| flags.contains(&flag)))
+}
+
+/// Whether `--out web-dashboard` names its own export, or the user has switched the dashboard off.
+fn ignores_dashboard_export(k6: &K6Command) -> bool {
+    let outputs = k6.values("out");
+    if let Some(dashboard) = outputs
+        .iter()
+        .find(|output| output.starts_with("web-dashboard"))
+    {
+        return dashboard.contains("export=");
+    }
+    let mut last_to_first = k6.values("env").into_iter().rev();
+    match last_to_first.find_map(|variable| variable.strip_prefix("K6_WEB_DASHBOARD=")) {
+        Some(value) => is_false(value),
+        None => k6.switch("web-dashboard") == Some(false),
     }
 }
 
@@ -157,6 +187,14 @@ impl Manifest {
                 needed.push(name.as_str());
             } else {
                 doubtful.push(name.as_str());
+            }
+        }
+        for &name in &needed {
+            let value = env::var(name).unwrap_or_default();
+            if let Some(refusal) = self.refusal_of_output(name, &value, options)? {
+                // To pass this variable on would not help.
+                let advice = advice_to_unset(&[name]);
+                return Err(Error::Usage(format!("{name} is set here, but {refusal}\n{advice}")));
             }
         }
         if !doubtful.is_empty() {
@@ -201,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_overrides_a_variable_that_sets_the_load() {
+    fn a_flag_overrides_a_variable_that_sets_the_load_or_an_output() {
         for (name, flags, expected) in [
             ("K6_VUS", "-u 2", None),
             ("K6_VUS", "--duration 1s", Some(Certain)),
@@ -209,6 +247,14 @@ mod tests {
             ("K6_DURATION", "--vus 2", Some(Certain)),
             ("K6_STAGES", "-s 1s:2", None),
             ("K6_CONFIG", "-c a.json", None),
+            ("K6_OUT", "-o cloud", None),
+            ("K6_OUT", "--summary-export a.json", Some(Certain)),
+            ("K6_SUMMARY_EXPORT", "--summary-export a.json", None),
+            ("K6_SUMMARY_EXPORT", "-o cloud", Some(Certain)),
+            (DASHBOARD_EXPORT, "-o web-dashboard=port=-1&export=a.html", None),
+            (DASHBOARD_EXPORT, "-e K6_WEB_DASHBOARD=false", None),
+            (DASHBOARD_EXPORT, "-e K6_WEB_DASHBOARD=false -o web-dashboard", Some(Certain)),
+            (DASHBOARD_EXPORT, "-o cloud", Some(Certain)),
             ("K6_VUS", "--include-system-env-vars=false", Some(Certain)),
         ] {
             assert_eq!(
@@ -226,7 +272,7 @@ mod tests {
             ("LIMIT", Some(Possible), Some(Possible)),
             ("LIMIT", None, None),
             ("K6_VUS", None, Some(Certain)),
-            ("K6_OUT", None, Some(Possible)),
+            ("K6_USER_AGENT", None, Some(Possible)),
             ("K6_SHOP", Some(Certain), Some(Certain)),
             ("K6_NO_COLOR", None, None),
             ("USER", Some(Certain), Some(Possible)),

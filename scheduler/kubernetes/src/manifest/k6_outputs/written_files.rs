@@ -164,6 +164,36 @@ impl Manifest {
         Ok(whole_export)
     }
 
+    /// For a Job that was created for a script: why `-e` with a variable such as `K6_OUT` would be refused. `None` if
+    /// it names no file that would be lost.
+    pub(in crate::manifest) fn refusal_of_output(
+        &self,
+        variable: &str,
+        value: &str,
+        options: &JobOptions,
+    ) -> Result<Option<String>, Error> {
+        let mut settings = WRITING_FLAGS
+            .into_iter()
+            .chain(WRITING_SETTINGS_WITHOUT_FLAG);
+        let Some(setting) = settings.find(|setting| variable_for_flag(setting) == variable) else {
+            return Ok(None);
+        };
+        let job = self.typed_job()?;
+        let Some(pod) = job_objects::pod_spec(&job) else {
+            return Ok(None);
+        };
+        for stage in find_stages(job_objects::containers(pod), &options.stages)? {
+            let uploader = Uploader::new(&stage.container, pod, options);
+            for (content, file) in files_of_setting(setting, value) {
+                let fate = fate(&file.path, &stage.container, pod, self.runners()?);
+                if fate == Fate::DeletedWithPod && is_refused(content, uploader) {
+                    return Ok(Some(refusal(content, &file.path)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
     /// Only a script from this machine can be read.
     fn warn_of_summary_files(&self) {
         let mut contents = self
@@ -180,13 +210,22 @@ impl Manifest {
 }
 
 fn rescue(content: Content, path: &str, summaries: Summaries, uploader: Uploader) -> Rescue {
-    let is_refused = match content {
-        Content::Summary => return rescue_of_summary(path, summaries),
+    if content == Content::Summary {
+        rescue_of_summary(path, summaries)
+    } else if is_refused(content, uploader) {
+        Rescue::Refuse
+    } else {
+        Rescue::Warn
+    }
+}
+
+/// Whether `run` refuses a file that would be deleted with its pod.
+fn is_refused(content: Content, uploader: Uploader) -> bool {
+    match content {
         Content::Samples => uploader != Uploader::Pod,
         Content::Console | Content::Dashboard => uploader == Uploader::Nothing,
-        Content::Other => false,
-    };
-    if is_refused { Rescue::Refuse } else { Rescue::Warn }
+        Content::Summary | Content::Other => false,
+    }
 }
 
 fn rescue_of_summary(path: &str, summaries: Summaries) -> Rescue {
@@ -296,13 +335,19 @@ fn written_files(
                 .collect()
         };
         for value in values {
-            for file in WrittenFile::all_in(setting, &with_default_path(setting, value)) {
-                files.push((Content::new(setting, value, &file), file));
-            }
+            files.extend(files_of_setting(setting, value));
         }
     }
-    files.retain(|(_content, file)| is_file(&file.path));
     files
+}
+
+/// The files that k6 writes because of one value of a setting such as `out`.
+fn files_of_setting(setting: &str, value: &str) -> Vec<(Content, WrittenFile)> {
+    WrittenFile::all_in(setting, &with_default_path(setting, value))
+        .into_iter()
+        .filter(|file| is_file(&file.path))
+        .map(|file| (Content::new(setting, value, &file), file))
+        .collect()
 }
 
 /// The content of k6's config file, if it is one of the files that the pods get from this machine.
