@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::module::{Module, helpers_of};
 
+/// Most shells have these, and a field with such a name is usually something else, such as a shop's language.
+const UNRELATED_FIELDS: [&str; 4] = ["LANG", "SHELL", "TERM", "TZ"];
+
 /// Whether a variable makes a difference to a test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
@@ -13,6 +16,7 @@ pub enum Effect {
 
 /// The variables that a script with these modules may read.
 pub fn variables_of(modules: &[Module]) -> BTreeMap<String, Effect> {
+    let is_handed_on = modules.iter().any(|module| module.env_names.is_handed_on);
     let has_other_use = modules.iter().any(|module| module.env_names.has_other_use);
     let helpers = helpers_of(modules);
     let mut variables = BTreeMap::new();
@@ -21,13 +25,26 @@ pub fn variables_of(modules: &[Module]) -> BTreeMap<String, Effect> {
         for name in names.certain.iter().chain(module.calls.variables(&helpers)) {
             variables.insert(name.clone(), Effect::Certain);
         }
-        if has_other_use {
+        if is_handed_on {
+            // Any object may then be a copy of `__ENV`, or hold its defaults.
+            for name in names.fields.iter().filter(|name| looks_like_variable(name)) {
+                variables.insert(name.clone(), Effect::Certain);
+            }
+        }
+        if is_handed_on || has_other_use {
             for name in &names.possible {
                 variables.entry(name.clone()).or_insert(Effect::Possible);
             }
         }
     }
+    // Each shell sets `_` to its last command, and many libraries have such a field.
+    variables.remove("_");
     variables
+}
+
+fn looks_like_variable(field: &str) -> bool {
+    let is_upper_case = field.contains(char::is_uppercase) && !field.contains(char::is_lowercase);
+    is_upper_case && !UNRELATED_FIELDS.contains(&field)
 }
 
 #[cfg(test)]
@@ -101,6 +118,42 @@ mod tests {
         ] {
             let config = format!("const env = (name) => __ENV[name]; {export}");
             assert_eq!(certain_variables(&config, script), "A", "{export}; {script}");
+        }
+    }
+
+    #[test]
+    fn a_field_in_upper_case_is_a_variable_once_env_is_handed_on() {
+        for (config, script) in [
+            ("", "const env = __ENV; env.A; env.b; env.Cd; env._; log('E')"),
+            ("", "const config = { A: 1000, ...__ENV }; config[name]"),
+            ("", "Object.assign({}, __ENV)?.['A']"),
+            ("", "const read = ({ A = 1 }) => A; read(__ENV)"),
+            ("", "let A; ({ A } = __ENV)"),
+            ("", "const { ...rest } = __ENV; rest.A"),
+            ("", "for (const name in __ENV) config[name] = __ENV[name]; config.A"),
+            ("", "globalThis.__ENV.A"),
+            ("export default { ...__ENV }", "import c from './config.ts'; const { A } = c"),
+            ("", "log(__ENV); __ENV.A; process.env.B; globalThis.process?.env?.C"),
+            ("", "log(__ENV); const { B = __ENV.A } = process.env"),
+            ("", "const env = __ENV; env.A; shop.LANG; shop.SHELL; shop.TERM; shop.TZ"),
+        ] {
+            assert_eq!(certain_variables(config, script), "A", "{config} {script}");
+        }
+        assert_eq!(certain_variables("", "log(__ENV); __ENV.TZ; __ENV._"), "TZ");
+    }
+
+    #[test]
+    fn a_field_is_no_variable_if_env_stays_where_it_is() {
+        for code in [
+            "",
+            "__ENV[name]",
+            "typeof __ENV",
+            "name in __ENV",
+            "__ENV && 1",
+            "const {} = __ENV",
+        ] {
+            let script = format!("const limits = {{ A: 1 }}; limits.A; {code}");
+            assert_eq!(certain_variables("", &script), "", "{code}");
         }
     }
 

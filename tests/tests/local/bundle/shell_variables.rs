@@ -158,3 +158,20 @@ fn an_output_of_the_shell_is_refused_with_advice_that_works() {
         assert_eq!(found, expected, "{variable} {options}");
     }
 }
+
+#[test]
+fn a_field_of_a_copy_of_the_environment_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    for (variable, code, expected) in [
+        ("LIMIT=3", "config.LIMIT", Treatment::Refused),
+        ("LIMIT=3", "console.log('LIMIT')", Treatment::Warned),
+        ("LIMIT=3", "() => process.env.LIMIT", Treatment::Warned),
+        ("TZ=UTC", "config.TZ", Treatment::Warned),
+        ("TZ=UTC", "__ENV.TZ", Treatment::Refused),
+        ("_=/bin/tminus", "config._", Treatment::Silent),
+    ] {
+        let script = format!("const config = {{ ...__ENV }}; {code}; export default () => {{}}");
+        fs::write(directory.path().join("main.js"), script).unwrap();
+        assert_eq!(treatment(&directory, variable, "main.js"), expected, "{variable} {code}");
+    }
+}
