@@ -126,7 +126,7 @@ mod tests {
     /// The runners that count have only their counters, and a note says so.
     fn notes_beside_totals(summary: &Summary) -> Vec<String> {
         let mut all = notes(summary);
-        all.retain(|note| !note.starts_with("no totals from"));
+        all.retain(|note| summary.counted().is_none() || !note.starts_with("no totals from"));
         all
     }
 
