@@ -29,13 +29,25 @@ impl EnvNames {
         names.visit_program(program);
         names
     }
+
+    /// Visits an expression whose value is only tested, and so goes nowhere.
+    fn visit_tested(&mut self, expression: &Expression) {
+        match expression.without_parentheses() {
+            tested if is_env(tested) => self.has_other_use = true,
+            Expression::LogicalExpression(both) => {
+                self.visit_tested(&both.left);
+                self.visit_tested(&both.right);
+            }
+            other => self.visit_expression(other),
+        }
+    }
 }
 
 /// Each method handles the syntax shown in its comment.
 impl<'a> Visit<'a> for EnvNames {
     /// `__ENV.TARGET`, `__ENV[name]` or `config.TARGET`
     fn visit_member_expression(&mut self, field: &MemberExpression<'a>) {
-        let is_of_env = field.object().is_specific_id(ENVIRONMENT);
+        let is_of_env = is_env(field.object());
         let Some(name) = field.static_property_name() else {
             if is_of_env && let MemberExpression::ComputedMemberExpression(computed) = field {
                 self.has_other_use = true;
@@ -71,7 +83,7 @@ impl<'a> Visit<'a> for EnvNames {
             .iter()
             .filter_map(|field| name_of(&field.key));
         let value = variable.init.as_ref();
-        if value.is_some_and(|value| value.is_specific_id(ENVIRONMENT)) {
+        if value.is_some_and(is_env) {
             self.certain.extend(names);
             self.is_handed_on |= object.rest.is_some();
             // Default values may read more variables.
@@ -104,30 +116,38 @@ impl<'a> Visit<'a> for EnvNames {
 
     /// `typeof __ENV`
     fn visit_unary_expression(&mut self, expression: &UnaryExpression<'a>) {
-        if expression.argument.is_specific_id(ENVIRONMENT) {
-            self.has_other_use = true;
-        } else {
-            walk::walk_unary_expression(self, expression);
-        }
+        self.visit_tested(&expression.argument);
     }
 
-    /// `name in __ENV`
+    /// `name in __ENV` and `__ENV == null`
     fn visit_binary_expression(&mut self, expression: &BinaryExpression<'a>) {
-        if expression.right.is_specific_id(ENVIRONMENT) {
-            self.has_other_use = true;
-            self.visit_expression(&expression.left);
-        } else {
-            walk::walk_binary_expression(self, expression);
-        }
+        self.visit_tested(&expression.left);
+        self.visit_tested(&expression.right);
     }
 
     /// `__ENV && __ENV.TARGET`
     fn visit_logical_expression(&mut self, expression: &LogicalExpression<'a>) {
-        if expression.operator.is_and() && expression.left.is_specific_id(ENVIRONMENT) {
-            self.has_other_use = true;
+        if expression.operator.is_and() {
+            self.visit_tested(&expression.left);
             self.visit_expression(&expression.right);
         } else {
             walk::walk_logical_expression(self, expression);
+        }
+    }
+
+    /// `__ENV ? __ENV.TARGET : 'http://shop'`
+    fn visit_conditional_expression(&mut self, expression: &ConditionalExpression<'a>) {
+        self.visit_tested(&expression.test);
+        self.visit_expression(&expression.consequent);
+        self.visit_expression(&expression.alternate);
+    }
+
+    /// `if (__ENV) …`
+    fn visit_if_statement(&mut self, statement: &IfStatement<'a>) {
+        self.visit_tested(&statement.test);
+        self.visit_statement(&statement.consequent);
+        if let Some(alternate) = &statement.alternate {
+            self.visit_statement(alternate);
         }
     }
 
@@ -140,6 +160,14 @@ impl<'a> Visit<'a> for EnvNames {
     fn visit_string_literal(&mut self, text: &StringLiteral<'a>) {
         self.possible.insert(text.value.display().to_string());
     }
+}
+
+/// Whether this is `__ENV` or `globalThis.__ENV`.
+fn is_env(expression: &Expression) -> bool {
+    expression.is_specific_id(ENVIRONMENT)
+        || expression
+            .get_member_expr()
+            .is_some_and(|field| is_named(field, ENVIRONMENT))
 }
 
 /// Whether this is `process.env` or `globalThis.process.env`, which bundled libraries read, and k6 does not have.

@@ -131,7 +131,10 @@ mod tests {
             ("", "let A; ({ A } = __ENV)"),
             ("", "const { ...rest } = __ENV; rest.A"),
             ("", "for (const name in __ENV) config[name] = __ENV[name]; config.A"),
-            ("", "globalThis.__ENV.A"),
+            ("", "globalThis.__ENV.A; limits.B"),
+            ("", "const env = globalThis.__ENV; env.A"),
+            ("", "const env = typeof __ENV == 'object' ? __ENV : {}; env.A"),
+            ("", "const env = (isK6 && __ENV) || {}; env.A"),
             ("export default { ...__ENV }", "import c from './config.ts'; const { A } = c"),
             ("", "log(__ENV); __ENV.A; process.env.B; globalThis.process?.env?.C"),
             ("", "log(__ENV); const { B = __ENV.A } = process.env"),
@@ -150,6 +153,10 @@ mod tests {
             "typeof __ENV",
             "name in __ENV",
             "__ENV && 1",
+            "__ENV == null ? 1 : 2",
+            "__ENV ? 1 : 2",
+            "if (typeof __ENV !== 'undefined' && __ENV) {}",
+            "isK6 && globalThis.__ENV && 1",
             "const {} = __ENV",
         ] {
             let script = format!("const limits = {{ A: 1 }}; limits.A; {code}");
