@@ -50,6 +50,24 @@ fn the_files_follow_the_values_in_secrets_that_the_job_owns() {
 }
 
 #[test]
+fn the_checksum_in_the_job_does_not_follow_from_the_files() {
+    let repository = repository();
+    let [first, second] = [(); 2].map(|()| {
+        let server = ApiServer::start(Trouble::None, None);
+        Process::start(&mut scheduler("main.js", repository.path(), None, &server)).ends_with(69);
+        let job = server.job().unwrap();
+        let variables = job["spec"]["template"]["spec"]["initContainers"][0]["env"]
+            .as_array()
+            .unwrap();
+        let checksum = variables
+            .iter()
+            .find(|variable| variable["name"] == "FILES_SHA256");
+        checksum.unwrap()["value"].clone()
+    });
+    assert_ne!(first, second);
+}
+
+#[test]
 fn a_dry_run_still_searches_what_git_ignores() {
     let repository = repository();
     let server = ApiServer::start(Trouble::None, None);

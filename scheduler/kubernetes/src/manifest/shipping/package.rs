@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{self, Write};
 
 use bundle::Carrier;
-use flate2::Compression;
 use flate2::write::GzEncoder;
+use flate2::{Compression, GzBuilder};
 use model::{Error, on_file};
 use ring::digest::{SHA256, digest};
 
@@ -112,7 +112,13 @@ impl Package {
 
 impl Archive {
     fn builder() -> tar::Builder<GzEncoder<Vec<u8>>> {
-        tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()))
+        // The checksum is in the Job, where more people can read it. It must not let them test guesses of a password.
+        let salt = format!("{:032x}", rand::random::<u128>());
+        tar::Builder::new(
+            GzBuilder::new()
+                .comment(salt)
+                .write(Vec::new(), Compression::default()),
+        )
     }
 
     fn from_builder(builder: tar::Builder<GzEncoder<Vec<u8>>>) -> Result<Self, Error> {
