@@ -16,6 +16,7 @@ use crate::ClusterOptions;
 use crate::manifest::changes::agent_in_pods::mount_files;
 use crate::manifest::{Manifest, Package, pod_spec_mut};
 
+const NO_RIGHT_FOR_JOBS: &str = r#"cannot create resource "jobs""#;
 const DRY_RUN: PostParams = PostParams { dry_run: true, field_manager: None };
 
 impl Manifest {
@@ -35,6 +36,13 @@ impl Manifest {
         let namespace = client.default_namespace();
         let job = match self.try_job(client, package, Carrier::Secrets).await {
             Ok(job) => job,
+            // This cluster gets no Job, so it must not send the others' files into ConfigMaps.
+            Err(error)
+                if refusal_in(&error)
+                    .is_some_and(|refusal| refusal.contains(NO_RIGHT_FOR_JOBS)) =>
+            {
+                return Ok(None);
+            }
             Err(error) => {
                 // A policy may forbid pods to mount Secrets.
                 if let Some(refusal) = refusal_in(&error)
