@@ -91,6 +91,7 @@ pub fn compare_and_list_runs(
     row_order::mark_repeated(&mut differences, &values);
     mark_leading_part(&mut differences, &values, compared.allowed_change);
     for (row, value) in differences.iter_mut().zip(&values) {
+        row.origin = now.origin(&value.now.name.metric);
         row.follows_gain = before
             .iter()
             .any(|run| !baselines.gains.counts(&value.now.name, run));

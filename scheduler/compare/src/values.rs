@@ -15,7 +15,7 @@ pub(crate) mod work_values;
 use std::collections::BTreeMap;
 
 use protocol::clean::clean_text;
-use record::{Origin, RunRecord};
+use record::RunRecord;
 use results::{Quantity, Topic};
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,6 @@ pub struct Value {
     pub quantity: Quantity,
     pub role: Role,
     pub number: f64,
-    pub origin: Origin,
     /// The load at which the target gave way, if `number` is one that held.
     pub up_to: Option<f64>,
     /// Infinite if the file does not count them.
@@ -107,9 +106,6 @@ pub fn values(run: &RunRecord, basis: &Basis) -> Vec<Value> {
     values.extend(time_values::time_values(run, basis));
     values.extend(work_values::work_values(run, basis));
     threshold_values::add_thresholds(&mut values, run, basis);
-    for value in &mut values {
-        value.origin = run.origin(&value.name.metric);
-    }
     values
 }
 
@@ -126,7 +122,6 @@ impl Value {
             quantity,
             role: Role::Shown,
             number,
-            origin: Origin::Merged,
             up_to: None,
             samples: f64::INFINITY,
             margin: Some(Margin::new(MIN_FACTOR)),

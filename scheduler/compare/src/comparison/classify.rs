@@ -30,7 +30,7 @@ pub fn classify(value: &ComparedValue, gate: Option<Gate>) -> Difference {
         quantity,
         is_watched,
         is_about_failures: value.now.role == Role::Failures,
-        origin: value.now.origin,
+        origin: record::Origin::default(),
         is_part: value.now.time_kind == TimeKind::Part,
         is_leading_part: false,
         is_repeated: false,
