@@ -118,13 +118,7 @@ impl CommonTime {
         } else if self.is_contradicted {
             Some(NodeClock::Contradictory)
         } else {
-            let mut offset = self.vote(now)?;
-            if self.confirms_own_clock(now) {
-                // Other nodes are corrected to the middle, which a request that was held up must not move.
-                let margin = offset.at_most.max(-offset.at_least);
-                offset = NodeOffset { at_least: -margin, at_most: margin };
-            }
-            Some(NodeClock::Offset(offset))
+            self.vote(now).map(NodeClock::Offset)
         }
     }
 
