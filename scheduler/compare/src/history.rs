@@ -21,8 +21,8 @@ use std::collections::BTreeSet;
 use std::{io, ptr};
 
 use program::warn_once;
-use protocol::WARM_UP;
 use protocol::clean::clean_text;
+use protocol::{WARM_UP, exit};
 use record::RunRecord;
 use record::summary_file::{SummaryFile, to_json};
 use results::{ENOUGH_RUNS, Mismatch, OtherNames, OutputDirectory, ResultOptions};
@@ -106,6 +106,7 @@ impl History {
         let mut history = Self::read(directory, options.results.as_ref())?;
         history.other_names = options.other_names.clone();
         history.update_identities();
+        history.mark_ignored_thresholds(&BuildRecord::read_all(&directory.path())?);
         Ok(history)
     }
 
@@ -162,7 +163,8 @@ impl History {
     }
 
     /// The latest runs of the same test that had a similar load, and passed or failed only at their limit. If there are
-    /// none, those that failed. `allowed_change`: that of `--baseline-fail`.
+    /// none, those that missed only ignored thresholds, or else those that failed. `allowed_change`: that of
+    /// `--baseline-fail`.
     fn comparable_runs(&self, now: &RunRecord, allowed_change: Option<f64>) -> Baselines {
         let mut test = TestId::from_file(now);
         test.rename(&self.other_names);
@@ -199,13 +201,16 @@ impl History {
         let mut weaknesses = BTreeSet::new();
         for run in same_test.iter().copied().chain(excused.iter().copied()) {
             let is_excused = excused.iter().any(|red| ptr::eq(*red, run));
-            let failure = (run.has_failed() && !is_excused).then_some(Mismatch::Failed);
+            let failure = (run.is_red() && !is_excused).then_some(Mismatch::Failed);
             if let Some(weakness) = failure.or_else(|| run.weakness(now)) {
                 weaknesses.insert(weakness);
                 poor.push(run);
             } else {
                 good.push(run);
             }
+        }
+        if good.iter().any(|run| !run.has_failed()) {
+            good.retain(|run| !(run.has_failed() && run.has_ignored_thresholds));
         }
         if !good.is_empty() {
             return latest_runs(good, &test, now, allowed_change);
@@ -233,6 +238,22 @@ impl History {
         Ok(Some(name))
     }
 
+    /// A run is saved before its command ends, so only the record of its build shows what the command made of it. A command
+    /// cannot ignore a gate.
+    fn mark_ignored_thresholds(&mut self, builds: &[BuildRecord]) {
+        let passed = builds.iter().filter(|build| build.exit_code == 0);
+        let of_passed: BTreeSet<_> = passed.flat_map(|build| &build.runs).collect();
+        for run in &mut self.runs {
+            run.has_ignored_thresholds = run.exit_code == exit::THRESHOLDS
+                && run.file.has_finished()
+                && run
+                    .file
+                    .tminus
+                    .run_id()
+                    .is_some_and(|id| of_passed.contains(&id));
+        }
+    }
+
     /// Gives each run the identity that it would have today.
     fn update_identities(&mut self) {
         let unnamed = self
@@ -258,15 +279,17 @@ fn cut_at_accepted<'a>(runs: &mut Vec<&'a PastRun>, now: &RunRecord) -> Vec<&'a 
         .iter()
         .enumerate()
         .skip(newest_sound)
-        .find_map(|(position, run)| Some((position, run.file.tminus.accepted_change?)));
+        .find_map(|(position, run)| Some((position, run.accepted_change()?)));
     let Some((position, allowed_change)) = accepted else {
         return Vec::new();
     };
     let older = runs.split_off(position + 1).into_iter();
-    let red = older
-        .take_while(|run| run.has_failed())
-        .take(RUNS_IN_BASELINE);
-    red.filter(|run| run.has_failed_only_gate() && run.is_like(runs[position], allowed_change))
+    let red = older.take_while(|run| run.is_red()).take(RUNS_IN_BASELINE);
+    let accepted = runs[position];
+    let has_failed_only_gate = |run: &PastRun| {
+        run.has_failed_only_gate() || (accepted.has_ignored_thresholds && run.has_failed_gate())
+    };
+    red.filter(|run| has_failed_only_gate(run) && run.is_like(accepted, allowed_change))
         .collect()
 }
 
@@ -488,7 +511,8 @@ mod tests {
     }
 
     /// Each run has its p(95). `!` marks one that failed the gate, `x` one that failed otherwise, `a` an accepted one, and
-    /// `f` an accepted one in which many requests failed.
+    /// `f` an accepted one in which many requests failed. Those with a `t` after their mark have also missed a threshold
+    /// that their command ignores, and those with a `T` one that it does not.
     #[test]
     fn an_accepted_run_begins_the_baseline_with_the_red_runs_that_were_like_it() {
         for (nights, expected) in [
@@ -500,24 +524,48 @@ mod tests {
             ("100 200a 010f", &[200]),
             ("100 100 010f 500!", &[100, 100]),
             ("100 100 010f 105", &[105]),
+            ("100t 105t 200!t", &[105, 100]),
+            ("100t 090 105t", &[90]),
+            ("100t 100t 205!t 400!t 200at 210t", &[210, 200, 205]),
+            ("100 100t 200at", &[200]),
+            ("100 100t 200aT", &[100]),
+            ("100t 100T 200aT", &[100]),
         ] {
             let night = |(day, word): (usize, &str)| {
-                let (p95, mark) = word.split_at(3);
+                let (p95, marks) = word.split_at(3);
+                let mark = marks.trim_end_matches(['t', 'T']);
+                let has_missed = mark != marks;
                 let tminus = json!({
                     "subject": "Job shop in old", "stage": "main", "startAt": format!("2026-12-1{day}T19:00:00Z"),
-                    "exitCode": if ["!", "x"].contains(&mark) { 99 } else { 0 }, "baseline": [{"fails": mark == "!"}],
+                    "exitCode": if has_missed || ["!", "x"].contains(&mark) { 99 } else { 0 }, "baseline": [{"fails": mark == "!"}],
                     "acceptedChange": matches!(mark, "a" | "f").then_some(0.1),
                 });
                 let metrics = json!({
-                    "http_req_duration": {"p(95)": p95.parse::<u64>().unwrap()},
+                    "http_req_duration": {"p(95)": p95.parse::<u64>().unwrap(), "thresholds": {"p(95)<50": has_missed}},
                     "http_req_failed": {"passes": 1, "value": if mark == "f" { 0.6 } else { 0.0 }},
                 });
                 PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": tminus}))).unwrap()
             };
-            let history = History {
+            let mut history = History {
                 runs: nights.split(' ').enumerate().map(night).collect(),
                 ..History::default()
             };
+            let build = |(run, word): (&PastRun, &str)| BuildRecord {
+                exit_code: if word.ends_with('t') && !word.contains('!') {
+                    0
+                } else {
+                    run.exit_code
+                },
+                runs: Vec::from_iter(run.file.tminus.run_id()),
+                ..BuildRecord::default()
+            };
+            let builds: Vec<_> = history
+                .runs
+                .iter()
+                .zip(nights.split(' '))
+                .map(build)
+                .collect();
+            history.mark_ignored_thresholds(&builds);
             let baselines = history.comparable_runs(&night((9, "100")).file, None).runs;
             let p95 = |run: &Baseline| {
                 run.file

@@ -134,7 +134,7 @@ pub fn decide_stage(
         .allowed_change
         .filter(|_| context.accepts_regression)
     {
-        accept_regressions(&mut summary, allowed_change, comparison.flaw);
+        accept_regressions(&mut summary, allowed_change, comparison.flaw, context.is_in_command);
     }
     summary
 }

@@ -144,6 +144,7 @@ fn context<'a>(
     if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;
         context.accepts_regression = options.accept;
+        context.is_in_command = options.is_output_of_k6;
         context.passes_at_limit = options.pass_at_limit;
         context.min_load = options.min_load;
         context.skip_first = options.skip_first;

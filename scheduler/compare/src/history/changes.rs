@@ -111,7 +111,7 @@ fn accepted_in(loss: &Shift, all: &[Shift], plan: &Plan) -> Option<usize> {
 
 fn has_accepted(run: &PastRun, metric: &str) -> bool {
     let mut rows = run.changed_rows.iter();
-    run.file.tminus.accepted_change.is_some()
+    run.accepted_change().is_some()
         && rows.any(|row| {
             row.meaning == Meaning::Worse && clean_text(&row.metric) == clean_text(metric)
         })

@@ -33,6 +33,8 @@ pub struct PastRun {
     pub test: TestId,
     pub stage: String,
     pub exit_code: u8,
+    /// Whether it missed only thresholds, and its command passed anyway, as with `k6 run script.js || true`.
+    pub(super) has_ignored_thresholds: bool,
     /// None for a search, and for k6's own files.
     pub runners: Option<RunnerCount>,
     pub(super) capacity: Capacity,
@@ -117,6 +119,7 @@ impl PastRun {
             test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
+            has_ignored_thresholds: false,
             runners: RunnerCount::from_fields(&file.tminus.run),
             capacity: Capacity::new(&file),
             judged_numbers: JudgedNumbers::new(&file),
@@ -192,16 +195,30 @@ impl PastRun {
         self.exit_code != 0 && !has_failed_at_limit(&self.file)
     }
 
-    /// A stress test is meant to miss its thresholds.
-    pub(super) fn has_failed_only_gate(&self) -> bool {
-        let has_failed_gate =
-            self.exit_code == exit::THRESHOLDS && self.changed_rows.iter().any(|row| row.fails);
-        has_failed_gate && (!self.file.metrics.has_missed_threshold() || has_limit(&self.file))
+    /// Whether it has failed, and its command has not ignored that.
+    pub(super) fn is_red(&self) -> bool {
+        self.has_failed() && !self.has_ignored_thresholds
     }
 
-    /// Whether it has passed, without far more failures than the new run.
+    /// What `--baseline-fail` allowed, if `--accept` has made this run the new normal.
+    pub(super) fn accepted_change(&self) -> Option<f64> {
+        let accepted = self.file.tminus.accepted_change;
+        accepted.filter(|_| self.exit_code == 0 || self.has_ignored_thresholds)
+    }
+
+    pub(super) fn has_failed_gate(&self) -> bool {
+        self.exit_code == exit::THRESHOLDS && self.changed_rows.iter().any(|row| row.fails)
+    }
+
+    /// A stress test is meant to miss its thresholds.
+    pub(super) fn has_failed_only_gate(&self) -> bool {
+        self.has_failed_gate()
+            && (!self.file.metrics.has_missed_threshold() || has_limit(&self.file))
+    }
+
+    /// Whether it has passed or was let pass, without far more failures than the new run.
     pub(super) fn is_sound_beside(&self, now: &RunRecord) -> bool {
-        !self.has_failed() && !self.fails_far_more_than(now)
+        !self.is_red() && !self.fails_far_more_than(now)
     }
 
     /// Whether its failures keep its times from being held against those of a later run.
@@ -282,10 +299,10 @@ impl PastRun {
     }
 
     pub fn status(&self) -> RunStatus {
-        if self.exit_code == 0 {
-            if self.file.tminus.accepted_change.is_some() {
-                RunStatus::Accepted
-            } else if self.file.tminus.amber {
+        if self.accepted_change().is_some() {
+            RunStatus::Accepted
+        } else if self.exit_code == 0 {
+            if self.file.tminus.amber {
                 RunStatus::PassedWithWarnings
             } else {
                 RunStatus::Passed

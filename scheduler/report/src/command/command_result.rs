@@ -171,6 +171,9 @@ impl CommandResult {
             .iter()
             .filter_map(|finding| match finding {
                 CommandFinding::DoubtfulTest { test } => Some(&self.tests[*test]),
+                CommandFinding::IgnoredFailure { test } => {
+                    Some(&self.tests[*test]).filter(|test| test.is_accepted)
+                }
                 _ => None,
             })
             .collect();

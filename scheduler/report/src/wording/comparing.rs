@@ -39,9 +39,10 @@ pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
 fn finding_text(finding: &ComparisonFinding) -> String {
     match finding {
         ComparisonFinding::Regression(difference) => regression_text(difference),
-        ComparisonFinding::Accepted { failures, .. } => {
+        ComparisonFinding::Accepted { failures, has_missed_thresholds, .. } => {
             let text = failures.first().map_or_default(finding_text);
-            format!("{}, which --accept makes the new normal", with_more_values(text, failures.len().saturating_sub(1)))
+            let condition = if *has_missed_thresholds { " if the command exits with 0" } else { "" };
+            format!("{}, which --accept makes the new normal{condition}", with_more_values(text, failures.len().saturating_sub(1)))
         }
         ComparisonFinding::UnclearLoss(difference) => unclear_loss_text(difference),
         ComparisonFinding::Loss(difference) => fact_text(difference),

@@ -25,6 +25,8 @@ pub struct Context<'a> {
     pub allowed_change: Option<f64>,
     /// `--accept`
     pub accepts_regression: bool,
+    /// Whether this is a `k6 run` in a command of `local`, which can ignore the script's thresholds, as with `|| true`.
+    pub is_in_command: bool,
     /// What is known of the test without its runners, such as `--note` and the pipeline. The result adds what they report.
     pub metadata: RunMetadata,
     /// Whether the runners share the script's load (`--split`).

@@ -18,6 +18,8 @@ pub enum ComparisonFinding {
     Accepted {
         failures: Vec<Self>,
         allowed_change: f64,
+        /// The test then still fails, and becomes a baseline only if its command ignores that.
+        has_missed_thresholds: bool,
     },
     /// `--accept` has excused nothing, because this flaw keeps the run from being a baseline.
     NotAccepted(&'static str),
