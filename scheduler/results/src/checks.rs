@@ -12,6 +12,7 @@ pub mod doubts;
 pub mod excuses;
 pub mod find_steps;
 pub mod load_checks;
+mod never_worked;
 pub mod option_checks;
 pub mod quality_checks;
 pub mod runner_checks;

@@ -2,11 +2,16 @@
 //!
 //! The overload is the steps above the load that held, up to and including the peak. A threshold must have samples in
 //! it, which that of a smoke test or a recovery has not. Its misses may come later, because a request counts where it
-//! ends: the peak's timeouts end in the ramp-down, or after the planned end.
+//! ends: the peak's timeouts end in the ramp-down, or after the planned end. A request that never worked is no
+//! overload, whatever the steps show.
+
+use std::ops::Range;
 
 use protocol::{Kind, Stop};
 use record::{Step, Threshold, ThresholdCourse, ThresholdVerdict};
 
+use super::courses::threshold_of_stop;
+use super::never_worked::request_that_never_worked;
 use crate::findings::finding::{Finding, Unexcused};
 use crate::findings::runner_finding::RunnerFinding;
 use crate::steps::load_limit::{LimitRange, LoadLimit};
@@ -117,33 +122,47 @@ impl MeasuredStage {
             .find(|step| has_samples(step) || is_missed(step))
             .ok_or(Unexcused::NoSamplesInOverload)?;
         let mut remaining_steps = self.steps.iter().filter(|step| step.from >= first.from);
-        if remaining_steps.any(is_missed) || course.is_missed_from(first.from as usize) {
-            Ok(())
-        } else {
-            Err(Unexcused::MissedElsewhere)
+        if !remaining_steps.any(is_missed) && !course.is_missed_from(first.from as usize) {
+            return Err(Unexcused::MissedElsewhere);
+        }
+        let judged = self.merged.skipped().as_secs() as usize..usize::MAX;
+        self.check_requests(self.original_of(threshold), &judged)
+    }
+
+    fn check_requests(
+        &self,
+        threshold: Option<&Threshold>,
+        seconds: &Range<usize>,
+    ) -> Result<(), Unexcused> {
+        match threshold.and_then(|threshold| request_that_never_worked(self, threshold, seconds)) {
+            Some(request) => Err(Unexcused::NeverWorked(request)),
+            None => Ok(()),
         }
     }
 
-    /// `--stop-if-missed` has conditions of its own, which have no course, and do not wait for timeouts.
+    /// `--stop-if-missed` has conditions of its own, which do not wait for timeouts.
     fn check_stop(&self, stop: &Stop) -> Result<(), Unexcused> {
         let overlaps =
             |step: &Step| step.from < stop.at.into() && step.to > stop.missed_from.into();
-        if steps_above_held_load(&self.steps)?
+        if !steps_above_held_load(&self.steps)?
             .into_iter()
             .any(overlaps)
         {
-            Ok(())
-        } else {
-            Err(Unexcused::StoppedElsewhere)
+            return Err(Unexcused::StoppedElsewhere);
         }
+        let missed = stop.missed_from as usize..stop.at as usize;
+        self.check_requests(threshold_of_stop(stop, &self.merged).as_ref(), &missed)
     }
 
     /// A finding's copy of a threshold lacks its course.
-    fn course_of(&self, copy: &Threshold) -> Result<&ThresholdCourse, Unexcused> {
-        let original = self
-            .thresholds
+    fn original_of(&self, copy: &Threshold) -> Option<&Threshold> {
+        self.thresholds
             .iter()
-            .find(|threshold| threshold.name() == copy.name());
+            .find(|threshold| threshold.name() == copy.name())
+    }
+
+    fn course_of(&self, copy: &Threshold) -> Result<&ThresholdCourse, Unexcused> {
+        let original = self.original_of(copy);
         if let Some(course) = original.and_then(|threshold| threshold.course.as_ref()) {
             Ok(course)
         } else if copy.verdict == ThresholdVerdict::NotEvaluated {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use protocol::{Condition, Kind, Protocol, RunnerResult, Tallies, TallyRule};
-use record::{RunnerRow, Threshold, ThresholdCourse};
+use protocol::{Condition, Kind, Protocol, RunnerResult, Stop, Tallies, TallyRule};
+use record::{Estimate, RunnerRow, Threshold, ThresholdCourse, ThresholdVerdict};
 
 use crate::merge::group::results_of;
 use crate::merge::merged_result::MergedResult;
@@ -42,6 +42,19 @@ pub(crate) fn add_courses(
         threshold.course = tallies.map(|tallies| ThresholdCourse { rule, tallies, teardown_from });
     }
     measured.thresholds = thresholds;
+}
+
+/// The threshold of `--stop-if-missed` with its course, and without a value. None if the timeline does not have its samples.
+pub(super) fn threshold_of_stop(stop: &Stop, merged: &MergedResult) -> Option<Threshold> {
+    let (metric, expression) = stop.threshold.split_once(' ')?;
+    let condition = Condition::parse(expression)?;
+    let no_value = Estimate::exact(f64::NAN);
+    let mut threshold =
+        Threshold::new(metric, expression, &condition, no_value, ThresholdVerdict::Failed);
+    let rule = rule(&threshold, merged)?;
+    let tallies = tallies_from_timeline(&threshold, &rule, merged)?;
+    threshold.course = Some(ThresholdCourse { rule, tallies, teardown_from: None });
+    Some(threshold)
 }
 
 /// None for a threshold that says nothing about a part of the test, such as a Counter's.

@@ -190,11 +190,13 @@ pub struct StageProblem {
 }
 
 /// Why `--pass-at-limit` does not apply. The first two come first, because they keep all steps from holding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unexcused {
     Counter,
     UnknownLoad,
     NoLimit,
+    /// The request with this name breaks the threshold at any load.
+    NeverWorked(String),
     NoSamplesInOverload,
     MissedElsewhere,
     /// By `--stop-if-missed`.

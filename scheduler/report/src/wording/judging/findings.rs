@@ -5,7 +5,7 @@ use protocol::RunnerName;
 use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
 
 use crate::wording::common::phrases::{options_not_applied_text, with_name};
-use crate::wording::common::request_names::public_metric;
+use crate::wording::common::request_names::{public_metric, public_name};
 use crate::wording::comparing::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::judging::warnings::exceptions_text;
@@ -76,7 +76,7 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::ClocksUncompared { runners, why } => uncompared_clocks_text(*runners, *why),
         Finding::ClocksApart(_) => advice_on_clocks(summary),
         Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
-        Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", public_metric(threshold), unexcused_text(*why)),
+        Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", public_metric(threshold), unexcused_text(why)),
         Finding::Stopped(stop) => stop.to_string(),
         Finding::AbortedByOneRunner(threshold) => format!(
             "{} holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed judges the requests \
@@ -162,8 +162,11 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
     })
 }
 
-fn unexcused_text(why: Unexcused) -> &'static str {
-    match why {
+fn unexcused_text(why: &Unexcused) -> String {
+    let text = match why {
+        Unexcused::NeverWorked(request) => {
+            return format!("{} missed it at every load at which it ran", public_name(request));
+        }
         Unexcused::Counter => "a Counter does not show at what load it failed: use a Rate",
         Unexcused::UnknownLoad => "it is unknown at what load it failed",
         Unexcused::NoLimit => {
@@ -174,7 +177,8 @@ fn unexcused_text(why: Unexcused) -> &'static str {
         }
         Unexcused::MissedElsewhere => "it held from the overload to the end of the load",
         Unexcused::StoppedElsewhere => "no step missed it above the load that held",
-    }
+    };
+    text.to_owned()
 }
 
 /// A clause for each reason.
