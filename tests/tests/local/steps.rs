@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use tminus_tests::{Local, number, script};
+use tminus_tests::{Local, Process, number, script};
 
 /// Returns when the first step begins.
 fn check_steps(options: &str) -> f64 {
@@ -107,4 +107,66 @@ fn a_stress_test_keeps_its_steps_beside_scenarios_with_other_functions() {
     let steps = summary["tminus"]["steps"].as_array().unwrap();
     let rates: Vec<_> = steps.iter().map(|step| number(&step["rate"][0])).collect();
     assert_eq!(rates, [25.0, 20.0, 60.0], "{log}");
+}
+
+#[test]
+fn a_request_that_never_works_is_no_overload() {
+    let script = "import http from 'k6/http';
+        import exec from 'k6/execution';
+        const hold = (target, seconds) => [{ target, duration: '0s' }, { target, duration: `${seconds}s` }];
+        const peak = Number(__ENV.PEAK);
+        export const options = {
+            scenarios: {
+                browse: { executor: 'constant-arrival-rate', exec: 'browse', rate: 20, duration: `${5 + peak}s`, preAllocatedVUs: 20 },
+                pay: { executor: 'ramping-arrival-rate', exec: 'pay', preAllocatedVUs: 20, stages: [...hold(1, 5), ...hold(20, peak)] },
+            },
+            thresholds: { http_req_failed: [`rate<${__ENV.LIMIT}`] },
+        };
+        const get = (name, fails) => http.get(`${__ENV.TARGET}/${fails ? 'refused/' : ''}${name}`, { tags: { name } });
+        export const browse = () => get('browse', false);
+        export const pay = () => get('pay', __ENV.BROKEN || exec.scenario.iterationInTest >= 6);";
+    let stop = ["--stop-if-missed", "http_req_failed: rate<0.15 for 2s"];
+    let cases = [
+        ("PEAK=5 LIMIT=0.15", &[][..], 0, "passed at its limit"),
+        ("PEAK=5 LIMIT=0.15 BROKEN=1", &[], 99, "pay missed it at every load"),
+        ("PEAK=60 LIMIT=0.45", &stop, 0, "passed at its limit"),
+        ("PEAK=60 LIMIT=0.45 BROKEN=1", &stop, 99, "pay missed it at every load"),
+    ];
+    let started = cases.map(|(variables, options, ..)| {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), script).unwrap();
+        let mut command = local.command(&[], &format!("a.js --pass-at-limit {variables}"));
+        (Process::start(command.args(options)), local)
+    });
+    for ((mut tminus, _local), (variables, _, code, says)) in started.into_iter().zip(cases) {
+        let log = tminus.ends_with(code);
+        assert!(log.contains(says), "{variables}: {log}");
+    }
+}
+
+#[test]
+fn a_target_that_stays_down_in_a_recovery_with_its_own_function_fails_the_gate() {
+    let script = "import http from 'k6/http';
+        import exec from 'k6/execution';
+        const rate = (exec, rate, startTime, duration) => ({ executor: 'constant-arrival-rate', exec, rate, startTime, duration, preAllocatedVUs: 20 });
+        export const options = {
+            scenarios: {
+                light: rate('order', 15, '0s', '4s'),
+                peak: rate('order', 40, '4s', '4s'),
+                recovery: rate('recover', 3, '8s', '6s'),
+            },
+            thresholds: { http_req_failed: ['rate<0.1'] },
+        };
+        const get = (fails) => http.get(`${__ENV.TARGET}/${fails ? 'refused/' : ''}order`, { tags: { name: 'order' } });
+        export const order = () => get(exec.scenario.name === 'peak' && exec.scenario.iterationInTest % 2);
+        export const recover = () => get(__ENV.DOWN);";
+    let local = Local::default();
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    local
+        .start(&[], "a.js --pass-at-limit --results before")
+        .ends_with(0);
+    // Whatever a busy machine does to the times stays below this.
+    let options = "a.js --pass-at-limit --baseline before --baseline-fail 1000000% DOWN=1";
+    let log = local.start(&[], options).ends_with(99);
+    assert!(log.contains("the downtime at the end is worse than before"), "{log}");
 }
