@@ -4,12 +4,14 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Local, Mode, test_in_both_modes};
+use tminus_tests::{Local, Mode, Process, test_in_both_modes};
 
 test_in_both_modes!(a_gain_that_has_lasted_cannot_be_undone);
 test_in_both_modes!(an_outage_is_not_accepted);
 test_in_both_modes!(a_missed_threshold_is_named_before_the_gate);
 test_in_both_modes!(a_slower_scenario_is_named_once);
+test_in_both_modes!(one_cold_build_does_not_blind_the_gate_of_a_small_test);
+test_in_both_modes!(a_threshold_that_the_command_ignores_leaves_the_gate_on);
 
 /// The script records its own times, so that a busy machine cannot move them.
 const SCRIPT: &str = "import {check} from 'k6';
@@ -101,6 +103,49 @@ fn a_missed_threshold_is_named_before_the_gate(mode: Mode) {
     assert!(threshold.contains("<800") || threshold.contains("thresholds on"), "{output}");
     let page = pipeline.read("history/history.html");
     assert!(page.contains(">last build failed<"), "{page}");
+}
+
+fn one_cold_build_does_not_blind_the_gate_of_a_small_test(mode: Mode) {
+    let script = "import {Trend} from 'k6/metrics';
+        const wait = new Trend('wait', true);
+        export const options = {summaryTrendStats: ['med', 'p(95)', 'max', 'count']};
+        export default () => {
+            for (let sample = 0; sample < 100; sample++) wait.add(sample < 90 ? 0.01 : Number(__ENV.WAIT));
+        };";
+    let pipeline = Pipeline::new(mode);
+    fs::write(pipeline.local.directory.path().join("test.js"), script).unwrap();
+    pipeline.store(SLOW, &[1]);
+    pipeline.store(QUICK, &[2, 3]);
+    let output = pipeline.build(&format!("{GATE} {SLOW}"), 99);
+    assert!(last_line(&output).contains("p(95) of wait is worse than before"), "{output}");
+}
+
+fn a_threshold_that_the_command_ignores_leaves_the_gate_on(mode: Mode) {
+    let pipeline = Pipeline::new(mode);
+    let build = |options: &str, ending: &str, code| {
+        let options = mode.with(&format!("--history history {GATE} {options}"));
+        let mut command = pipeline.local.command(&[], &options);
+        command
+            .args(["--", "sh", "-c", "k6 run test.js || $ENDING"])
+            .env("ENDING", ending);
+        Process::start(&mut command).ends_with(code)
+    };
+    // Each of these misses the threshold.
+    let [usual, slower, slowest] = ["WAIT=1e3", "WAIT=1e7", "WAIT=1e11"];
+    build("WAIT=800", "false", 1);
+    build(usual, "true", 0);
+    let failed = build(slower, "true", 99);
+    assert!(last_line(&failed).contains("of wait is worse than before"), "{failed}");
+
+    // A build that fails accepts nothing.
+    build(&format!("{slower} --accept"), "false", 1);
+    build(slower, "true", 99);
+    let accepted = build(&format!("{slower} --accept"), "true", 0);
+    assert!(last_line(&accepted).contains("--accept makes the new normal"), "{accepted}");
+    build(slower, "true", 0);
+    build(slowest, "true", 99);
+    let page = pipeline.read("history/history.html");
+    assert_eq!(page.matches(">accepted</td>").count(), 1, "{page}");
 }
 
 #[test]

@@ -67,3 +67,25 @@ fn a_rare_arrival_that_outlasts_the_load_is_no_hang(mode: Mode) {
     let verdict = verdict(&shop(), mode, exports, "http.get(__ENV.TARGET)");
     assert!(verdict.starts_with("✓ passed"), "{verdict}");
 }
+
+#[test]
+fn one_long_pause_passes_the_gate_in_amber_and_ten_hanging_vus_fail_it() {
+    let script = "import http from 'k6/http'; import { sleep } from 'k6';
+        export const options = {scenarios: {a: {executor: 'constant-vus', vus: 10, duration: '6s', gracefulStop: '4s'}}};
+        export default () => {
+            const isLate = __ITER === 5;
+            http.get(__ENV.TARGET + (isLate && __ENV.HANGS ? '/hung' : '/'));
+            sleep(isLate && __ENV.PAUSES && __VU === 1 ? 60 : 0.2);
+        }";
+    let local = Local::with_latency(|path| {
+        Duration::from_millis(if path == "/hung" { 60_000 } else { 100 })
+    });
+    fs::write(local.directory.path().join("a.js"), script).unwrap();
+    local.start(&[], "a.js --results before").ends_with(0);
+    // Whatever a busy machine does to the times stays below this.
+    let gated = "a.js --baseline before --baseline-fail 5000%";
+    let paused = local.start(&[], &format!("{gated} PAUSES=1")).ends_with(0);
+    assert!(paused.contains("1 iteration did not finish"), "{paused}");
+    let hung = local.start(&[], &format!("{gated} HANGS=1")).ends_with(99);
+    assert!(hung.contains("hung iterations rose from 0 to 10"), "{hung}");
+}

@@ -152,8 +152,8 @@ fn same_value<'a>(value: &Value, runs: &'a [BTreeMap<ValueName, Value>]) -> Vec<
 
 fn is_worth_a_row(value: &ComparedValue) -> bool {
     match value.now.name.topic {
-        Topic::Answers | Topic::Hangs | Topic::Threshold => value.is_zero_on_one_side(),
-        Topic::OwnFailures => value.now.number > 0.0 || value.before.highest > 0.0,
+        Topic::Answers | Topic::Threshold => value.is_zero_on_one_side(),
+        Topic::OwnFailures | Topic::Hangs => value.now.number > 0.0 || value.before.highest > 0.0,
         _ => true,
     }
 }

@@ -29,6 +29,10 @@ pub struct ComparedValue {
     min_factor: f64,
     /// Whether its margin is that of a small test, which must hold against each earlier run.
     has_few_samples: bool,
+    /// Whether it is the main percentile of a small test, and far above what is usual.
+    has_tail_jumped: bool,
+    /// Whether it counts failures or hangs, and those differ only by chance.
+    is_chance: bool,
     /// Whether it is a main median that has moved without its average and its p(90).
     pub has_moved_alone: bool,
     /// Only for a part that has enough samples.
@@ -57,6 +61,7 @@ impl ComparedValue {
             smallest.margin
         };
         let has_few_samples = margin.is_none();
+        let has_tail_jumped = has_few_samples && has_tail_jumped(now, &before);
         margin = margin.or_else(|| margin_in_small_test(now, earlier));
         if let Some(margin) = &mut margin {
             margin.distance = margin.distance.max(min_distance(smallest));
@@ -79,6 +84,8 @@ impl ComparedValue {
             excuse: None,
             min_factor: MIN_FACTOR,
             has_few_samples,
+            has_tail_jumped,
+            is_chance: differs_by_chance(now, earlier, smallest.samples),
             has_moved_alone: now.time_kind == TimeKind::Main && !have_others_followed(now, earlier),
             part,
             now: Value { margin, samples: smallest.samples, ..now.clone() },
@@ -130,7 +137,7 @@ impl ComparedValue {
             MIN_TIME_STEP
         };
         let step = (self.now.number - self.before.median).abs();
-        self.is_chance() || (self.now.quantity == Quantity::Time && step < min_step)
+        self.is_chance || (self.now.quantity == Quantity::Time && step < min_step)
     }
 
     /// A gate that allows less than the smallest usual change says what counts as one in a main time or a rate.
@@ -156,7 +163,10 @@ impl ComparedValue {
         if self.now.time_kind == TimeKind::Part {
             return self.part.is_some_and(|part| part.has_changed);
         }
-        let Some(margin) = self.now.margin.filter(|_| !self.is_chance()) else {
+        if self.has_tail_jumped {
+            return true;
+        }
+        let Some(margin) = self.now.margin.filter(|_| !self.is_chance) else {
             return false;
         };
         let nearest = self.before.nearest(self.now.number);
@@ -176,17 +186,29 @@ impl ComparedValue {
         let quantity = self.now.quantity;
         margin.separates(quantity.judged_part(self.now.number), quantity.judged_part(earlier))
     }
+}
 
-    /// Whether it is a share whose failures differ only by chance.
-    fn is_chance(&self) -> bool {
-        let Some(attempts_now) = self.now.quantity.attempts() else {
-            return false;
+/// False unless it is a share of failures, or the hung iterations, which count as a share of their samples.
+fn differs_by_chance(now: &Value, earlier: &[&Value], fewest_samples: f64) -> bool {
+    let is_of_hangs = now.name.topic == Topic::Hangs;
+    let Some(attempts_now) = now
+        .quantity
+        .attempts()
+        .or(is_of_hangs.then_some(now.samples))
+    else {
+        return false;
+    };
+    let attempts = attempts_now.min(fewest_samples);
+    let failures = |value: &Value| {
+        let share = if is_of_hangs {
+            value.number / value.samples
+        } else {
+            now.quantity.judged_part(value.number)
         };
-        let attempts = attempts_now.min(self.now.samples);
-        let failures = |share| self.now.quantity.judged_part(share) * attempts;
-        let earlier: Vec<_> = self.before.all.iter().copied().map(failures).collect();
-        is_chance(failures(self.now.number), &earlier, attempts)
-    }
+        share * attempts
+    };
+    let before: Vec<_> = earlier.iter().copied().map(failures).collect();
+    is_chance(failures(now), &before, attempts)
 }
 
 /// For a value with too few samples for its own margin. A small test has little else than its main percentile and its rate
@@ -195,18 +217,33 @@ fn margin_in_small_test(value: &Value, earlier: &[&Value]) -> Option<Margin> {
     if value.quantity == Quantity::Throughput && value.name.topic == Topic::Total {
         return (value.role == Role::Work).then_some(Margin::SMALL_RATE);
     }
-    let is_main_percentile =
-        value.is_watched && value.role != Role::Shown && value.time_kind == TimeKind::Main;
     let margin = if earlier.len() >= ENOUGH_RUNS {
         Margin::SMALL_TAIL
     } else {
         Margin::JUMP
     };
-    let without_slowest = |time: &Value| time.second_slowest.unwrap_or(time.number);
     let has_moved = |old: &&Value| {
         Margin::for_time(MIN_FACTOR).separates(without_slowest(value), without_slowest(old))
     };
-    (is_main_percentile && earlier.iter().all(has_moved)).then_some(margin)
+    (is_main_percentile(value) && earlier.iter().all(has_moved)).then_some(margin)
+}
+
+/// One cold run must not hide a large loss from the next ten, so this is held only against their median and their noise.
+fn has_tail_jumped(value: &Value, before: &EarlierValues) -> bool {
+    let time = without_slowest(value);
+    is_main_percentile(value)
+        && before.all.len() >= ENOUGH_RUNS
+        && time > before.median
+        && before.is_beyond_noise(time)
+        && Margin::JUMP.separates(time, before.median)
+}
+
+fn is_main_percentile(value: &Value) -> bool {
+    value.is_watched && value.role != Role::Shown && value.time_kind == TimeKind::Main
+}
+
+fn without_slowest(time: &Value) -> f64 {
+    time.second_slowest.unwrap_or(time.number)
 }
 
 /// How far a time must move because it has few samples, whatever its margin says.

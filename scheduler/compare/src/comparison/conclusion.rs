@@ -21,6 +21,7 @@ pub fn conclude(
     reservations.retain(|reservation| match reservation {
         Reservation::UnseenFailures => gain.is_some() && !has_fewer_failures,
         Reservation::Outages { .. } => loss.is_none() && gain.is_none(),
+        Reservation::Hung(_) => loss.is_none(),
         _ => true,
     });
     let is_withheld = loss.is_none()

@@ -142,7 +142,10 @@ fn a_target_that_stops_answering_is_worse_however_quick_it_was() {
         .conclusion
         .unwrap();
     assert_eq!(quicker_but_hung.change, Worse);
-    check(&healthy, &run(200, 1000, 1), Worse, "hung iterations");
+    check(&healthy, &run(200, 1000, 3), Worse, "hung iterations");
+    check(&healthy, &run(200, 1000, 2), Same, "");
+    let with_long_pause = compared(&healthy, &run(200, 1000, 1), None).conclusion;
+    assert!(!with_long_pause.unwrap().is_reassuring());
     check(&run(200, 1000, 1), &run(200, 990, 3), Same, "");
     check(&run(200, 1000, 1), &run(120, 700, 9), Mixed, "iterations rate");
     check(&healthy, &run(200, 850, 0), Same, "");
@@ -375,6 +378,56 @@ fn a_target_that_stays_down_after_an_overload_is_worse() {
         compared(&run("✓8-8:8 ✗20-20:9", 99), &run("✓8-8:8 ✓30-30:30 ✗40-40:0!200", 20), None);
     assert_eq!(further.conclusion.map(|it| it.change), Some(Mixed));
     assert!(format!("{:?}", further.findings).contains("EndedDown { second: 20"));
+}
+
+#[test]
+fn the_load_after_the_last_step_shows_whether_the_target_has_recovered() {
+    // The steps end at 20 s. Each further second has a letter: `o` is one success, `f` six failures, `s` the same beside
+    // one success, and `-` no request.
+    let run = |failing_from: usize, after: &str| {
+        let mut counts: Vec<_> = (0..20)
+            .map(|second| (40, if second < failing_from { 0 } else { 40 }))
+            .collect();
+        counts.extend(after.chars().map(|letter| match letter {
+            'o' => (1, 0),
+            'f' => (6, 6),
+            's' => (7, 6),
+            _ => (0, 0),
+        }));
+        // teardown()
+        counts.push((9, 0));
+        let second = |(second, (requests, failed))| json!({"second": second, "requests": requests, "failed": failed});
+        let mut run = stress("✓8-8:8 ✗40-40:20", 100);
+        run["tminus"]["overTime"] = counts.into_iter().enumerate().map(second).collect();
+        run["tminus"]["requests"] = json!({"step": 1, "counts": []});
+        run["tminus"]["scenarios"] =
+            json!([{"name": "a", "plannedSeconds": 28, "end": 28.1, "completed": 9}]);
+        run
+    };
+    for (now, change, fact) in [
+        (run(20, "ffffffff"), Worse, "downtime"),
+        (run(20, "offfffsf"), Worse, "downtime"),
+        (run(15, "ffffffff"), Worse, "downtime"),
+        // The peak's timeouts end after it.
+        (run(20, "ffffffoo"), Same, ""),
+        (run(15, "fff-o-o-"), Same, ""),
+        // Nothing asks the target any more.
+        (run(18, "--------"), Same, ""),
+    ] {
+        check(&run(20, "oooooooo"), &now, change, fact);
+    }
+}
+
+#[test]
+fn two_overloads_may_leave_any_number_of_iterations_hanging() {
+    let run = |stuck: u64| {
+        let mut run = stress("✓8-8:8 ✗40-40:20", 100);
+        run["tminus"]["scenarios"] =
+            json!([{"name": "a", "loopingVus": 400, "interrupted": stuck, "stuck": stuck}]);
+        run
+    };
+    check(&run(100), &run(300), Same, "");
+    check(&run(0), &run(300), Worse, "hung iterations");
 }
 
 #[test]

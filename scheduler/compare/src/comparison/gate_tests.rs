@@ -469,6 +469,79 @@ fn the_tail_of_a_small_test_must_lie_far_beyond_each_earlier_run() {
 }
 
 #[test]
+fn one_cold_run_does_not_blind_the_gate_of_a_small_test() {
+    for (before, p95, verdict) in [
+        (&[900.0, 110.0, 110.0][..], 1100.0, RED),
+        (&[110.0, 1100.0, 110.0], 1100.0, RED),
+        (&[900.0, 110.0, 110.0], 220.0, RED),
+        (&[900.0, 110.0, 110.0], 219.0, AMBER),
+        (&[900.0, 40.0, 40.0], 139.0, AMBER),
+        (&[900.0, 110.0], 1100.0, AMBER),
+        // It is within their noise.
+        (&[900.0, 110.0, 400.0], 1100.0, AMBER),
+    ] {
+        let runs: Vec<_> = before
+            .iter()
+            .map(|p95| chosen(requests(150, 5.0, *p95)))
+            .collect();
+        let finding = if verdict == RED { "Regression" } else { "UnclearLoss" };
+        check(requests(150, 5.0, p95), runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn after_a_cold_run_the_slowest_of_a_few_samples_still_fails_nothing() {
+    let run = |second_slowest: f64, slowest: f64| {
+        let p95 = 0.45 * second_slowest + 0.55 * slowest;
+        json!({"metrics": {"http_req_duration": {"count": 10, "med": 100, "p(95)": p95, "max": slowest}}})
+    };
+    let runs = || {
+        [900.0, 110.0, 110.0]
+            .map(|time| chosen(run(time, time)))
+            .to_vec()
+            .into()
+    };
+    check(run(140.0, 1500.0), runs(), Some(0.1), AMBER, "UnclearLoss");
+    check(run(800.0, 900.0), runs(), Some(0.1), RED, "Regression");
+}
+
+#[test]
+fn hung_iterations_fail_the_gate_if_their_share_of_the_vus_rose_beyond_chance() {
+    let run = |(stuck, vus): (u64, u64)| {
+        let scenario = json!({"name": "a", "loopingVus": vus, "plannedSeconds": 600, "end": 600, "interrupted": stuck, "stuck": stuck});
+        let mut file = requests(1_000_000, 100.0, 200.0);
+        file["tminus"] = json!({"scenarios": [scenario]});
+        chosen(file).file
+    };
+    for (before, now, fails) in [
+        ((0, 6), (1, 6), false),
+        ((0, 2), (2, 2), false),
+        ((0, 3), (3, 3), true),
+        ((0, 10), (10, 10), true),
+        ((0, 5000), (3, 5000), false),
+        ((0, 5000), (10, 5000), true),
+        ((1, 10), (10, 10), true),
+        ((2, 100), (7, 100), false),
+        ((5, 100), (50, 1000), false),
+    ] {
+        let runs = vec![Baseline::from_history(run(before)); 3];
+        let rows = compare(&run(now), &runs.into(), Some(2.0)).differences;
+        assert_eq!(rows.iter().any(|row| row.fails), fails, "{before:?} {now:?}");
+    }
+}
+
+#[test]
+fn one_long_pause_does_not_narrow_the_margin_of_a_small_tests_rate() {
+    let run = |rate: u64, stuck: u64| {
+        let scenario = json!({"name": "a", "interrupted": stuck, "stuck": stuck});
+        json!({"metrics": {"iterations": {"count": 40, "rate": rate}}, "tminus": {"scenarios": [scenario]}})
+    };
+    for (before, now) in [(run(100, 0), run(70, 1)), (run(100, 1), run(70, 0))] {
+        check(now, vec![stored(before); 3].into(), Some(0.1), AMBER, "UnclearLoss");
+    }
+}
+
+#[test]
 fn the_rate_of_a_small_test_must_halve() {
     let run = |rate: u64| json!({"metrics": {"iterations": {"count": 40, "rate": rate}}});
     for (rate, verdict, finding) in [(50, RED, "Regression"), (51, AMBER, "UnclearLoss")] {
@@ -530,7 +603,7 @@ fn exceptions_and_hangs_fail_the_gate_but_no_errors_that_a_threshold_allows() {
     for (now, verdict, finding) in [
         (run(400, 0, 0), RED, "Regression"),
         (run(2, 0, 0), GREEN, ""),
-        (run(0, 1, 0), RED, "Regression"),
+        (run(0, 9, 0), RED, "Regression"),
         (run(0, 0, 49), AMBER, "Loss"),
         (run(0, 0, 50), RED, "Regression"),
     ] {

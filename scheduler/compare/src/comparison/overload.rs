@@ -32,6 +32,8 @@ pub fn weigh_overload(
         let earlier = lasting_gains.runs_that_count(&value.now.name, before);
         match value.now.name.topic {
             Topic::Downtime => has_one_side_stayed_down(now, &earlier),
+            // How many hang depends on the overshoot.
+            Topic::Hangs => value.is_zero_on_one_side(),
             Topic::HeldLoad => weigh_held_load(value, now, &earlier).is_some(),
             _ => true,
         }

@@ -5,6 +5,7 @@ use results::{Reservation, RunnerResource, Side};
 
 use super::compared_runs::{ComparedRuns, are_unlike};
 use crate::same_plan::other_preallocated_vus;
+use crate::values::failure_values::hung_iterations;
 
 pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     let now = runs.now;
@@ -27,6 +28,10 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
             is_sooner: runs.before.iter().all(|old| now.ended_sooner_than(old)),
             may_have_hung: now.is_start_only(),
         });
+    }
+    let hung = |run: &RunRecord| hung_iterations(run).unwrap_or(0.0) as usize;
+    if hung(latest) == 0 && hung(now) > 0 {
+        all.push(Reservation::Hung(hung(now)));
     }
     for resource in RunnerResource::ALL {
         let starved = side(&|run| resource.was_lacked_in(run));

@@ -5,13 +5,18 @@ use std::f64::consts::TAU;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use results::Quantity;
+use results::{Difference, ENOUGH_RUNS, Quantity};
 
+use super::classify::classify;
 use super::classify::tests::difference;
-use results::ENOUGH_RUNS;
+use super::compared_value::ComparedValue;
+use super::gate_rule::Gate;
+use crate::values::{Role, TimeKind, Value};
 
 const HISTORIES: usize = 200;
 const NIGHTS: usize = 60;
+const ALLOWED_CHANGE: f64 = 0.1;
+const REQUESTS_OF_SMALL_TEST: usize = 100;
 
 /// Each field is a share of all simulated nights.
 #[derive(Debug, Default)]
@@ -21,9 +26,11 @@ struct Shares {
     caught_or_amber: f64,
 }
 
-/// `measure`: draws a night's value, for a target that is worse than usual by a factor. `regression`: such a factor.
+/// - `judge`: holds a value against the earlier ones.
+/// - `measure`: draws a night's value, for a target that is worse than usual by a factor.
+/// - `regression`: such a factor.
 fn simulate(
-    quantity: Quantity,
+    judge: impl Fn(f64, &[f64]) -> Difference,
     regression: f64,
     measure: impl Fn(&mut StdRng, f64) -> f64,
 ) -> Shares {
@@ -34,8 +41,8 @@ fn simulate(
         let mut passed: Vec<_> = (0..ENOUGH_RUNS).map(|_| measure(random, 1.0)).collect();
         for _ in 0..NIGHTS {
             let last_ten = &passed[passed.len().saturating_sub(10)..];
-            let unchanged = difference(quantity, measure(random, 1.0), last_ten, 0.1);
-            let worse = difference(quantity, measure(random, regression), last_ten, 0.1);
+            let unchanged = judge(measure(random, 1.0), last_ten);
+            let worse = judge(measure(random, regression), last_ten);
             shares.false_failures += share_if(unchanged.fails);
             shares.caught += share_if(worse.fails);
             shares.caught_or_amber += share_if(worse.fails || worse.is_within_noise);
@@ -46,6 +53,24 @@ fn simulate(
         }
     }
     shares
+}
+
+fn of_large_test(quantity: Quantity) -> impl Fn(f64, &[f64]) -> Difference {
+    move |now, before| difference(quantity, now, before, ALLOWED_CHANGE)
+}
+
+fn p95_of_small_test(now: f64, before: &[f64]) -> Difference {
+    let value = |number: &f64| Value {
+        role: Role::Time,
+        time_kind: TimeKind::Main,
+        is_watched: true,
+        samples: REQUESTS_OF_SMALL_TEST as f64,
+        margin: None,
+        ..Value::new("http_req_duration", "p(95)", Quantity::Time, *number)
+    };
+    let earlier: Vec<_> = before.iter().map(value).collect();
+    let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>(), None);
+    classify(&compared.unwrap(), Some(Gate::exactly(ALLOWED_CHANGE)))
 }
 
 /// Draws a normally distributed number by the Box-Muller method.
@@ -73,7 +98,8 @@ fn stray_failures_hardly_ever_fail_the_gate() {
     let attempts = 2000.0;
     for (usual, worse) in [(1.0, 20.0), (4.0, 30.0), (15.0, 60.0)] {
         let measure = |random: &mut StdRng, factor: f64| poisson(random, factor * usual) / attempts;
-        let shares = simulate(Quantity::FailedShare { attempts }, worse / usual, measure);
+        let shares =
+            simulate(of_large_test(Quantity::FailedShare { attempts }), worse / usual, measure);
         println!("{usual} failures, then {worse}: {shares:.3?}");
         assert!(shares.false_failures < 0.01 && shares.caught > 0.95);
     }
@@ -85,9 +111,28 @@ fn a_noisy_latency_seldom_fails_the_gate_and_its_regression_is_seldom_green() {
         let measure = |random: &mut StdRng, factor: f64| {
             100.0 * factor * (variation * standard_normal(random)).exp()
         };
-        let shares = simulate(Quantity::Time, 1.3, measure);
+        let shares = simulate(of_large_test(Quantity::Time), 1.3, measure);
         println!("a latency that varies by {variation}, then 30% more: {shares:.3?}");
         assert!(shares.false_failures < most_false && shares.caught > least_caught);
         assert!(shares.caught_or_amber > 0.93);
+    }
+}
+
+#[test]
+fn the_tail_of_a_small_test_seldom_fails_the_gate_by_chance() {
+    // A cache miss takes ten times as long.
+    for (cache_misses, most_false, least_caught) in [(0.0, 0.01, 0.99), (0.03, 0.1, 0.8)] {
+        let measure = |random: &mut StdRng, factor: f64| {
+            let mut request = |_| {
+                let usual = if random.random_bool(cache_misses) { 1000.0 } else { 100.0 };
+                factor * usual * (0.5 * standard_normal(random)).exp()
+            };
+            let mut times: Vec<_> = (0..REQUESTS_OF_SMALL_TEST).map(&mut request).collect();
+            let rank = 95 * (REQUESTS_OF_SMALL_TEST - 1) / 100;
+            *times.select_nth_unstable_by(rank, f64::total_cmp).1
+        };
+        let shares = simulate(p95_of_small_test, 3.0, measure);
+        println!("a small test with {cache_misses} of cache misses, then threefold: {shares:.3?}");
+        assert!(shares.false_failures < most_false && shares.caught > least_caught);
     }
 }

@@ -2,7 +2,7 @@
 
 use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
 use record::own_failures::{FailureMetric, exceptions};
-use record::summary_file::Metrics;
+use record::summary_file::{Metrics, ScenarioFields};
 use record::{CHECKS, RunRecord};
 use results::{Quantity, Topic};
 
@@ -90,8 +90,17 @@ fn answers(run: &RunRecord) -> Option<Value> {
 
 /// A few hung iterations hardly move a rate, and their requests are in no metric.
 fn hangs(run: &RunRecord) -> Option<Value> {
-    let value = Value::new("hung iterations", "count", Quantity::Faults, hung_iterations(run)?);
-    Some(Value { role: Role::Failures, ..value }.about(Topic::Hangs))
+    let hung = hung_iterations(run)?;
+    // A looping VU stays in its hung iteration, however long the test is. An arrival rate starts others.
+    let could_hang = |scenario: &ScenarioFields| {
+        let load = scenario.row.load;
+        load.looping_vus.or(load.planned).unwrap_or(0.0)
+    };
+    let all: f64 = run.tminus.run.scenarios.iter().map(could_hang).sum();
+    // Several ramps can each cut off an iteration of the same VU.
+    let samples = all.max(hung).max(1.0);
+    let value = Value::new("hung iterations", "count", Quantity::Faults, hung);
+    Some(Value { role: Role::Failures, samples, ..value }.about(Topic::Hangs))
 }
 
 /// None if the run does not know.

@@ -3,7 +3,6 @@
 use record::RunRecord;
 use results::Quantity;
 
-use super::failure_values::hung_iterations;
 use super::throughput::rate_of;
 use super::{Basis, Role, Value};
 use crate::margin::{CAPACITY_FACTOR, Margin, SAMPLES_FOR_MEDIAN, THROUGHPUT_FACTOR};
@@ -55,12 +54,11 @@ fn rate(metric: &str, run: &RunRecord, basis: &Basis) -> Option<Value> {
         return is_unanswered(metric, run).then_some(Value { role: Role::Work, ..none });
     };
     let samples = run.metrics.samples(metric).unwrap_or(f64::INFINITY);
-    let has_hung = hung_iterations(run).is_some_and(|hung| hung > 0.0);
     let factor = if run.tminus.run.has_counts_of_k6() && metric == "iterations" {
         // In such a run, nothing else shows a hang, or the capacity of an overloaded target.
         Some(CAPACITY_FACTOR)
     } else {
-        (samples >= SAMPLES_FOR_MEDIAN || has_hung).then_some(THROUGHPUT_FACTOR)
+        (samples >= SAMPLES_FOR_MEDIAN).then_some(THROUGHPUT_FACTOR)
     };
     let is_long_enough = samples >= number * MIN_SECONDS_OF_RATE;
     Some(Value {

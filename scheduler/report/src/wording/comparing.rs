@@ -288,7 +288,7 @@ fn value_name(difference: &Difference) -> String {
 
 /// `p(95) of http_req_duration is worse than before: +40%`
 fn regression_text(difference: &Difference) -> String {
-    // Only one side has these, so a percentage would say nothing.
+    // One side often has none of these, so a percentage would say nothing.
     if matches!(difference.topic, Topic::Answers | Topic::Hangs | Topic::Threshold) {
         return fact_text(difference);
     }

@@ -42,6 +42,8 @@ pub enum Reservation {
         is_sooner: bool,
         may_have_hung: bool,
     },
+    /// This many iterations of the new run hung, and none of the latest. A long `sleep()` looks the same.
+    Hung(usize),
     Starved {
         resource: RunnerResource,
         side: Side,
@@ -87,7 +89,7 @@ impl Conclusion {
 impl Reservation {
     fn may_hide_loss(&self) -> bool {
         match self {
-            Self::Incomplete { .. } | Self::Outages { .. } => true,
+            Self::Incomplete { .. } | Self::Outages { .. } | Self::Hung(_) => true,
             Self::CutShort { side, may_have_hung, .. } => *may_have_hung && *side != Side::Before,
             _ => false,
         }

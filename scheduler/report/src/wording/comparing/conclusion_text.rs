@@ -1,6 +1,6 @@
 //! Says whether a run is better or worse than earlier ones, in one sentence.
 
-use program::units::{clock_text, number_text, percent_text, short_duration_text};
+use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use record::summary_file::OverallChange;
 use results::{
     Conclusion, Difference, ENOUGH_RUNS, Quantity, Reservation, RunnerResource, Side, Topic,
@@ -71,6 +71,12 @@ fn reservation_text(reservation: &Reservation) -> String {
             let hung = if *may_have_hung { "hung or " } else { "" };
             let time = clock_text((*second).into());
             format!("{} {hung}{verb} aborted{which} at {time}", runs_text(*side))
+        }
+        Reservation::Hung(count) => {
+            format!(
+                "{} of the new run hung or slept far longer than usual",
+                counted(*count, "iteration")
+            )
         }
         Reservation::Starved { resource, side } => {
             let what = match resource {
