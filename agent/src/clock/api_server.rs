@@ -24,7 +24,9 @@ use super::common_time::CommonTime;
 use super::host::Host;
 use super::measurement::{BothClocks, ClockError, Measurement};
 use super::source::Source;
-use super::ticks::{MIN_REQUESTS, REQUESTS_OF_CHECK, Sample, Tick, next_tick, own_tick};
+use super::ticks::{
+    CLOSELY_CONFIRMED, MIN_REQUESTS, REQUESTS_OF_CHECK, Sample, Tick, next_tick, own_tick,
+};
 use super::{DEFAULT_MAX_ERROR, pacing};
 
 /// Until the runner is ready.
@@ -33,12 +35,12 @@ const SAMPLES_OF_RENEWAL: usize = 12;
 const MAX_RECONNECTS: usize = 20;
 /// A server that refuses the request will most likely go on doing so.
 const MAX_REFUSALS_IN_ROW: usize = 3;
-/// The second one is for a request that had to wait for the CPU.
-const TICKS_TO_CONFIRM: usize = 2;
+/// The further ones are for requests that had to wait for the CPU.
+const TICKS_TO_CONFIRM: usize = 3;
 /// These narrow a second to 2 ms.
 const FIRST_TICKS: usize = 3;
 /// Runners whose clocks are confirmed check no other connection, so these may be the only checks of a start.
-const CHECKING_CONNECTIONS: usize = 6;
+const CHECKING_CONNECTIONS: usize = 7;
 /// While a runner waits for others, the requests at one tick are nearly always enough.
 const WHILE_WAITING: Effort =
     Effort { requests_at_tick: 8, sufficient_width: TimeDelta::milliseconds(20) };
@@ -50,8 +52,6 @@ const BEFORE_READY: Effort = Effort {
     sufficient_width: TimeDelta::milliseconds(8),
 };
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
-/// A clock that is confirmed this closely needs no second look once k6 has loaded.
-const CLOSELY_CONFIRMED: TimeDelta = TimeDelta::milliseconds(16);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 const RETRY_DELAY_AFTER_REFUSAL: Duration = Duration::from_millis(250);

@@ -118,7 +118,13 @@ impl CommonTime {
         } else if self.is_contradicted {
             Some(NodeClock::Contradictory)
         } else {
-            self.vote(now).map(NodeClock::Offset)
+            let mut offset = self.vote(now)?;
+            if self.confirms_own_clock(now) {
+                // Other nodes are corrected to the middle, which a request that was held up must not move.
+                let margin = offset.at_most.max(-offset.at_least);
+                offset = NodeOffset { at_least: -margin, at_most: margin };
+            }
+            Some(NodeClock::Offset(offset))
         }
     }
 
@@ -194,12 +200,16 @@ fn overlap_of(samples: &[Sample]) -> Option<Measurement> {
         })
 }
 
-/// The `known` range, stretched until it touches a `new` one that has missed it. None if that miss is wide.
+/// The narrower of two ranges that miss each other, stretched until it touches the other. None if that miss is wide.
+///
+/// A wide range would go on missing the server that is being measured, and no check could show how far off that is.
 fn stretched_to_narrow_miss(known: &Measurement, new: &Measurement) -> Option<Measurement> {
-    let range = known.zero_time_at(new.made_at);
-    let start = *range.start().min(new.zero_time.end());
-    let end = *range.end().max(new.zero_time.start());
-    let miss = (*range.start() - start).max(end - *range.end());
+    let mut ranges = [known.zero_time_at(new.made_at), new.zero_time.clone()];
+    ranges.sort_by_key(|range| *range.end() - *range.start());
+    let [narrower, other] = ranges;
+    let start = *narrower.start().min(other.end());
+    let end = *narrower.end().max(other.start());
+    let miss = (*narrower.start() - start).max(end - *narrower.end());
     (miss < MAX_NARROW_MISS).then_some(Measurement { zero_time: start..=end, ..*new })
 }
 
@@ -287,6 +297,15 @@ mod tests {
             let found = (time.are_servers_apart(), time.is_contradicted());
             assert_eq!(found, (is_apart, is_contradicted), "{server_ahead}");
         }
+    }
+
+    #[test]
+    fn a_wide_range_gives_way_to_the_samples_that_miss_it() {
+        let mut time = CommonTime::default();
+        time.take_in(&samples(300, &[980]), clocks(980, 0));
+        time.take_in(&samples(0, &[1990, 2040]), clocks(2040, 0));
+        assert!(time.are_servers_apart());
+        assert!(!time.is_wider_than(ms(61), ms(2040)));
     }
 
     #[test]

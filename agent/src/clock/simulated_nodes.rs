@@ -434,6 +434,16 @@ async fn right_clocks_are_never_corrected() {
     }
 }
 
+/// With these seeds, the range that one server has left is wide, and the other server ticks just outside it.
+#[tokio::test(start_paused = true)]
+async fn a_miss_at_the_edge_of_a_wide_range_moves_no_right_clock() {
+    let cluster = Cluster { nodes: RIGHT_NODES, servers: &[(NAME, 0.0), (NAME, 0.3)], ..NEAR };
+    for seed in [58, 224, 323, 511] {
+        let start = start(cluster.clone(), seed).await;
+        assert!(!start.is_any_corrected(), "{}", start.case);
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_runners_stay_together_if_the_server_is_away_or_is_set_after_the_plan() {
     for cluster in [

@@ -25,6 +25,10 @@ pub const MIN_REQUESTS: usize = REQUESTS_BESIDE_PARTS + 1;
 const DRIFT_MARGIN: i32 = 10;
 /// A node's clock that is this close to the server's counts as right.
 const OWN_CLOCK_MARGIN: TimeDelta = TimeDelta::milliseconds(3);
+/// How long a request may be held up while all runners ask at once, and k6 loads beside them.
+const USUAL_HOLD_UP: TimeDelta = TimeDelta::milliseconds(15);
+/// A range that allows the node's own clock is narrow enough if it is this wide, with a hold-up on each side.
+pub const CLOSELY_CONFIRMED: TimeDelta = TimeDelta::milliseconds(40);
 
 /// One response of the server.
 #[derive(Debug, Clone, Copy)]
@@ -65,17 +69,20 @@ pub struct Tick {
 }
 
 /// The next whole second of this machine's own clock, with one request on each side. Most nodes have the server's time,
-/// and these two prove it.
+/// and these two prove it. An earlier request stands in for the first, if that is held up until after the tick.
 pub fn own_tick((raw, machine_time): BothClocks, round_trip: TimeDelta) -> Tick {
     let lead = round_trip + OWN_CLOCK_MARGIN;
-    let date = (machine_time + lead).trunc_subsecs(0) + SECOND;
+    let date = (machine_time + lead + USUAL_HOLD_UP).trunc_subsecs(0) + SECOND;
     let at = raw + (date - machine_time);
-    Tick { date, aims: vec![at - lead, at + OWN_CLOCK_MARGIN] }
+    Tick {
+        date,
+        aims: vec![at - lead - USUAL_HOLD_UP, at - lead, at + OWN_CLOCK_MARGIN],
+    }
 }
 
 /// The requests of [`own_tick`] leave a range of two round trips and margins. A third allows for their variation.
 pub fn confirmed_width(round_trip: TimeDelta) -> TimeDelta {
-    (round_trip + OWN_CLOCK_MARGIN) * 3
+    CLOSELY_CONFIRMED.max((round_trip + OWN_CLOCK_MARGIN) * 3)
 }
 
 /// The next tick that at most `requests` requests can enclose. With fewer than [`MIN_REQUESTS`], they only check the range.
@@ -202,8 +209,9 @@ mod tests {
     }
 
     #[test]
-    fn two_requests_enclose_the_next_second_of_the_own_clock_that_they_can_reach() {
-        for (milliseconds, second, aims) in [(900, 101, [5_095, 5_103]), (996, 102, [5_999, 6_007])]
+    fn the_requests_enclose_the_next_second_of_the_own_clock_that_they_can_reach() {
+        for (milliseconds, second, aims) in
+            [(900, 101, [5_080, 5_095, 5_103]), (996, 102, [5_984, 5_999, 6_007])]
         {
             let tick = own_tick((ms(5_000), date(100) + ms(milliseconds)), ms(2));
             assert_eq!(tick, Tick { date: date(second), aims: aims.map(ms).into() });
