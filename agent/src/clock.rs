@@ -6,7 +6,9 @@
 //! combined.
 
 mod addresses;
+mod api_progress;
 mod api_request;
+mod api_sampling;
 mod api_server;
 mod common_time;
 mod error_parts;

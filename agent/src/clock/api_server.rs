@@ -1,6 +1,6 @@
 //! Asks the API server for its time, which carries the time of the run from node to node.
 //!
-//! Most nodes have the server's time, so a runner first tries to confirm its own clock. That takes less than a second.
+//! Most nodes have the server's time, so a runner first tries to confirm its own clock. That takes one tick.
 //! Only a clock in doubt is measured over several ticks.
 //!
 //! Each connection may lead to another server of the control plane. An answer counts only if it has the name that the
@@ -12,29 +12,19 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use futures_util::future::{join, join_all};
 use program::warn_once;
-use protocol::store::jitter::with_jitter_from;
 use protocol::{ApiServerClock, NodeClock, NodeOffset, ReportedClock, Uncompared};
 use rand::RngExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tracing::debug;
 
+use super::api_progress::{Progress, State};
 use super::api_request::NoSample;
-use super::common_time::CommonTime;
 use super::host::Host;
-use super::measurement::{BothClocks, ClockError, Measurement};
+use super::measurement::{ClockError, Measurement};
 use super::source::Source;
-use super::ticks::{
-    CLOSELY_CONFIRMED, MIN_REQUESTS, REQUESTS_OF_CHECK, Sample, Tick, next_tick, own_tick,
-};
+use super::ticks::{CLOSELY_CONFIRMED, MIN_REQUESTS, REQUESTS_OF_CHECK, next_tick, own_tick};
 use super::{DEFAULT_MAX_ERROR, pacing};
 
-/// Until the runner is ready.
-const FIRST_SAMPLES: usize = 100;
-const SAMPLES_OF_RENEWAL: usize = 12;
-const MAX_RECONNECTS: usize = 20;
-/// A server that refuses the request will most likely go on doing so.
-const MAX_REFUSALS_IN_ROW: usize = 3;
 /// The further ones are for requests that had to wait for the CPU.
 const TICKS_TO_CONFIRM: usize = 3;
 /// These narrow a second to 2 ms.
@@ -52,17 +42,11 @@ const BEFORE_READY: Effort = Effort {
     sufficient_width: TimeDelta::milliseconds(8),
 };
 const EXACT: Effort = Effort { requests_at_tick: usize::MAX, sufficient_width: TimeDelta::zero() };
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-const RETRY_DELAY: Duration = Duration::from_secs(2);
-const RETRY_DELAY_AFTER_REFUSAL: Duration = Duration::from_millis(250);
 /// More runners take turns. Otherwise their handshakes and requests could keep the server from answering their reports.
 const RUNNERS_AT_ONCE: usize = 100;
 const TIME_FOR_FURTHER_RUNNER: Duration = Duration::from_millis(100);
 /// Confirming a clock takes a fraction of the requests, so its turns are shorter by this factor.
 const SHORTER_TURNS_TO_CONFIRM: u32 = 6;
-/// How long a runner that is otherwise ready waits for this measurement. A clock in doubt usually takes 5 s.
-const MAX_DELAY: Duration = Duration::from_secs(15);
-const MAX_DELAY_WITHOUT_SAMPLE: Duration = Duration::from_millis(3700);
 
 /// How hard to try for a narrow range.
 #[derive(Debug, Clone, Copy)]
@@ -73,73 +57,9 @@ struct Effort {
 
 #[derive(Debug)]
 pub struct Client<H> {
-    host: H,
-    server: ApiServerClock,
-    state: watch::Sender<State>,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    time: CommonTime,
-    progress: Progress,
-    samples_left: usize,
-    reconnects_left: usize,
-    refusals_in_row: usize,
-    last_failure: Option<NoSample>,
-    /// When this runner may next ask: for its turn, or after the server was away.
-    turn: Option<Instant>,
-    is_latecomer: bool,
-    /// Why this runner has given up, or has not even begun.
-    uncompared: Option<Uncompared>,
-    /// [`CommonTime::corrected_offset`] at the last measurement before the start.
-    offset_at_start: Option<NodeOffset>,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Progress {
-    #[default]
-    Confirming,
-    InDoubt,
-    Renewals,
-    /// No further requests are sent.
-    Stopped,
-}
-
-impl State {
-    fn stopped(uncompared: Option<Uncompared>) -> Self {
-        Self { progress: Progress::Stopped, uncompared, ..Self::default() }
-    }
-
-    fn is_past_first_measurement(&self) -> bool {
-        self.progress >= Progress::Renewals
-    }
-
-    fn has_first_answer(&self) -> bool {
-        let has_failed = self
-            .last_failure
-            .as_ref()
-            .is_some_and(|why| *why != NoSample::OtherServer);
-        self.time.server_time().is_some() || has_failed || self.is_past_first_measurement()
-    }
-
-    fn may_ask(&self, requests: usize) -> bool {
-        self.samples_left >= requests
-            && self.progress != Progress::Stopped
-            && !self.time.is_contradicted()
-    }
-
-    /// None if this runner's clock has been compared, or still can be.
-    fn why_uncompared(&self) -> Option<Uncompared> {
-        if self.uncompared.is_some() || self.time.run_time().is_some() {
-            self.uncompared
-        } else if self.time.is_contradicted() {
-            Some(Uncompared::Contradictory)
-        } else if self.time.server_time().is_none() {
-            self.last_failure.as_ref().map(Uncompared::from)
-        } else {
-            None
-        }
-    }
+    pub(super) host: H,
+    pub(super) server: ApiServerClock,
+    pub(super) state: watch::Sender<State>,
 }
 
 impl<H: Host> Source for Client<H> {
@@ -190,11 +110,7 @@ impl<H: Host> Client<H> {
     pub fn new(host: H, server: Option<ApiServerClock>) -> Self {
         let server = server.unwrap_or_default();
         let state = if server.runners > 1 {
-            State {
-                samples_left: FIRST_SAMPLES,
-                reconnects_left: MAX_RECONNECTS,
-                ..State::default()
-            }
+            State::new()
         } else {
             State::stopped(server.failure)
         };
@@ -204,19 +120,22 @@ impl<H: Host> Client<H> {
     async fn measure_and_renew(&self) -> ! {
         if !self.state.borrow().is_past_first_measurement() {
             self.measure_for_first_time().await;
-            self.state
-                .send_modify(|state| state.time.end_first_measurement());
-            self.advance_to(Progress::Renewals);
+            self.state.send_modify(|state| {
+                state.time.end_first_measurement();
+                state.begin_step(Progress::Renewals);
+            });
+        }
+        let pause = || pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
+        let plan = || self.wait_until(|state| state.time.has_plan());
+        while timeout(pause(), plan()).await.is_err() {
+            self.renew(WHILE_WAITING).await;
+        }
+        if !self.takes_turns() {
+            self.renew(AFTER_PLAN).await;
         }
         loop {
-            let pause = pacing::time_until_stale(DEFAULT_MAX_ERROR, &mut self.host.random());
-            let has_plan = self.state.borrow().time.has_plan();
-            let is_plan_new = |state: &State| !has_plan && state.time.has_plan();
-            if timeout(pause, self.wait_until(is_plan_new)).await.is_err() {
-                self.renew(WHILE_WAITING).await;
-            } else if !self.takes_turns() {
-                self.renew(AFTER_PLAN).await;
-            }
+            sleep(pause()).await;
+            self.renew(WHILE_WAITING).await;
         }
     }
 
@@ -227,19 +146,11 @@ impl<H: Host> Client<H> {
         });
         let is_in_doubt = confirming.await == Some(false);
         if is_in_doubt {
-            self.advance_to(Progress::InDoubt);
+            self.state
+                .send_modify(|state| state.begin_step(Progress::InDoubt));
             self.wait_for_turn().await;
             self.narrow_and_check().await;
         }
-    }
-
-    fn advance_to(&self, progress: Progress) {
-        self.state.send_modify(|state| {
-            state.progress = state.progress.max(progress);
-            if state.time.server_time().is_some() {
-                state.reconnects_left = MAX_RECONNECTS;
-            }
-        });
     }
 
     async fn wait_for_turn(&self) {
@@ -248,22 +159,6 @@ impl<H: Host> Client<H> {
             self.state
                 .send_modify(|state| state.turn = Some(Instant::now() + wait));
             let _ = timeout(wait, self.wait_until(|state| state.is_latecomer)).await;
-        }
-    }
-
-    /// Takes a `step`, and begins it again on a new connection if one breaks. None if no attempt is left.
-    async fn on_some_connection<T, F>(&self, step: impl Fn(H::ApiConnection) -> F) -> Option<T>
-    where
-        F: Future<Output = Result<T, NoSample>>,
-    {
-        loop {
-            let failure = match step(self.connect().await?).await {
-                Ok(value) => return Some(value),
-                Err(failure) => failure,
-            };
-            if !self.wait_to_reconnect(failure).await {
-                return None;
-            }
         }
     }
 
@@ -340,19 +235,11 @@ impl<H: Host> Client<H> {
         }
     }
 
-    /// Sleeps for [`MAX_DELAY`], which begins anew with this runner's turn.
     async fn wait_out_delay(&self) {
-        let mut since = Instant::now();
-        loop {
-            sleep_until(since + MAX_DELAY_WITHOUT_SAMPLE).await;
-            let has_sample = self.state.borrow().time.server_time().is_some();
-            if has_sample {
-                sleep_until(since + MAX_DELAY).await;
-            }
-            match self.state.borrow().turn {
-                Some(turn) if turn > since => since = turn,
-                _ => return,
-            }
+        let since = Instant::now();
+        let deadline = || self.state.borrow().end_of_delay(since);
+        while Instant::now() < deadline() {
+            sleep_until(deadline()).await;
         }
     }
 
@@ -366,7 +253,7 @@ impl<H: Host> Client<H> {
         TIME_FOR_FURTHER_RUNNER * u16::try_from(further).unwrap_or(u16::MAX).into()
     }
 
-    fn random_wait_for_turn(&self) -> Duration {
+    pub(super) fn random_wait_for_turn(&self) -> Duration {
         let mut all_turns = self.time_of_all_turns();
         if self.state.borrow().progress == Progress::Confirming {
             all_turns /= SHORTER_TURNS_TO_CONFIRM;
@@ -379,10 +266,7 @@ impl<H: Host> Client<H> {
         if !self.state.borrow().is_past_first_measurement() {
             return self.wait_until(State::is_past_first_measurement).await;
         }
-        self.state.send_modify(|state| {
-            state.samples_left = SAMPLES_OF_RENEWAL;
-            state.reconnects_left = MAX_RECONNECTS;
-        });
+        self.state.send_modify(State::begin_renewal);
         // Only a new answer can show whether the server has become quicker, and so allows a narrower range.
         let is_wide = self
             .state
@@ -393,56 +277,6 @@ impl<H: Host> Client<H> {
             // The earlier range stays in use if this fails.
             let _ = self.narrow(&connection, usize::MAX, effort).await;
         }
-    }
-
-    /// Returns a connection to the named server, after its first sample.
-    async fn connect(&self) -> Option<H::ApiConnection> {
-        while self.state.borrow().may_ask(1) {
-            let failure = match self.try_to_connect().await {
-                Ok(connection) => return Some(connection),
-                Err(failure) => failure,
-            };
-            if !self.wait_to_reconnect(failure).await {
-                break;
-            }
-        }
-        None
-    }
-
-    async fn try_to_connect(&self) -> Result<H::ApiConnection, NoSample> {
-        let connection = self.host.connect_to_api_server()?;
-        let sample = self.ask(&connection).await?;
-        self.spend_samples(1);
-        self.change_time(|time, now| time.take_in_first_of_connection(sample, now));
-        Ok(connection)
-    }
-
-    /// Returns false at once if no attempt is left.
-    async fn wait_to_reconnect(&self, failure: NoSample) -> bool {
-        debug!("API server's time: {failure}");
-        let pause = match failure {
-            NoSample::OtherServer => Duration::ZERO,
-            NoSample::Refused(_) => RETRY_DELAY_AFTER_REFUSAL,
-            NoSample::Away(_) | NoSample::Busy | NoSample::Other(_) => {
-                with_jitter_from(RETRY_DELAY, &mut self.host.random()) + self.random_wait_for_turn()
-            }
-        };
-        let refusals_in_row = self.state.borrow().refusals_in_row
-            + usize::from(matches!(failure, NoSample::Refused(_)));
-        let is_allowed =
-            self.state.borrow().reconnects_left > 0 && refusals_in_row < MAX_REFUSALS_IN_ROW;
-        self.state.send_modify(|state| {
-            if matches!(failure, NoSample::Away(_)) {
-                state.turn = Some(Instant::now() + pause);
-            }
-            state.refusals_in_row = refusals_in_row;
-            state.reconnects_left = state.reconnects_left.saturating_sub(1);
-            state.last_failure = Some(failure);
-        });
-        if is_allowed {
-            sleep(pause).await;
-        }
-        is_allowed
     }
 
     /// Asks at up to `ticks` of the server's ticks, while that can gain anything.
@@ -483,74 +317,6 @@ impl<H: Host> Client<H> {
             next_tick(server_time, self.raw_now(), state.time.round_trip(), requests)
         };
         self.ask_at(connection, &tick).await
-    }
-
-    /// If the connection breaks, the samples from before still count.
-    async fn ask_at(&self, connection: &H::ApiConnection, tick: &Tick) -> Result<(), NoSample> {
-        // Other connections may ask at the same tick, so these are set aside at once.
-        self.spend_samples(tick.aims.len());
-        let mut samples = Vec::new();
-        let asked = self.ask_until_tick(connection, tick, &mut samples).await;
-        let unused = tick.aims.len() - samples.len();
-        self.state.send_modify(|state| state.samples_left += unused);
-        debug!(?samples, ?asked, "API server's time");
-        self.change_time(|time, now| time.take_in(&samples, now));
-        asked
-    }
-
-    async fn ask_until_tick(
-        &self,
-        connection: &H::ApiConnection,
-        tick: &Tick,
-        samples: &mut Vec<Sample>,
-    ) -> Result<(), NoSample> {
-        for (position, aim) in tick.aims.iter().enumerate() {
-            if let Ok(time_left) = (*aim - self.raw_now()).to_std() {
-                sleep(time_left).await;
-            }
-            let next_aim = tick.aims.get(position + 1);
-            let is_overtaken = next_aim.is_some_and(|next| *next <= self.raw_now());
-            if is_overtaken {
-                continue;
-            }
-            let sample = self.ask(connection).await?;
-            samples.push(sample);
-            if sample.date >= tick.date {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    async fn ask(&self, connection: &H::ApiConnection) -> Result<Sample, NoSample> {
-        let sent_at = self.raw_now();
-        let answer = timeout(REQUEST_TIMEOUT, self.host.ask_api_server(connection))
-            .await
-            .map_err(|_elapsed| NoSample::Other("the API server is too slow".to_owned()))??;
-        let received_at = self.raw_now();
-        self.state.send_modify(|state| state.refusals_in_row = 0);
-        if answer.name != self.server.server_name {
-            return Err(NoSample::OtherServer);
-        }
-        let date = answer
-            .date
-            .ok_or_else(|| NoSample::Other("the API server sends no Date".to_owned()))?;
-        Ok(Sample { sent_at, received_at, date })
-    }
-
-    fn spend_samples(&self, count: usize) {
-        self.state
-            .send_modify(|state| state.samples_left = state.samples_left.saturating_sub(count));
-    }
-
-    /// A request that was under way when this client was stopped changes nothing.
-    fn change_time(&self, change: impl FnOnce(&mut CommonTime, BothClocks)) {
-        let now = self.host.read_both_clocks();
-        self.state.send_modify(|state| {
-            if state.progress != Progress::Stopped {
-                change(&mut state.time, now);
-            }
-        });
     }
 
     /// Takes the start plan's offset into account. Without one, no clock is corrected.
@@ -606,7 +372,7 @@ impl<H: Host> Client<H> {
         let _ = self.state.subscribe().wait_for(condition).await;
     }
 
-    fn raw_now(&self) -> TimeDelta {
+    pub(super) fn raw_now(&self) -> TimeDelta {
         self.host.read_both_clocks().0
     }
 }

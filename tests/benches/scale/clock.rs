@@ -4,8 +4,12 @@
     reason = "the bench needs only a part of each of the agent's files"
 )]
 
+#[path = "../../../agent/src/clock/api_progress.rs"]
+mod api_progress;
 #[path = "../../../agent/src/clock/api_request.rs"]
 pub mod api_request;
+#[path = "../../../agent/src/clock/api_sampling.rs"]
+mod api_sampling;
 #[path = "../../../agent/src/clock/api_server.rs"]
 pub mod api_server;
 #[path = "../../../agent/src/clock/common_time.rs"]

@@ -23,7 +23,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use model::{RunnerState, Status};
 use protocol::{NodeClock, NodeOffset, Phase, Report, RunnerName};
 
-/// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
+/// A runner does not start if its clock differs from the median by more than this. `find_median` adds an allowance
 /// for delayed reports.
 const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 /// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
