@@ -2,6 +2,7 @@
 
 mod command_name;
 mod compare_options;
+mod free_text;
 mod given_options;
 mod hints;
 mod limit_options;
@@ -26,6 +27,7 @@ use protocol::{StageName, store};
 
 pub use command_name::{name_in_command, name_of_test};
 pub use compare_options::CompareOptions;
+pub use free_text::with_texts_attached;
 pub use given_options::StoredOptions;
 pub use hints::hint_for_unknown;
 pub use limit_options::LimitOptions;

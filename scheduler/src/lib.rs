@@ -24,7 +24,10 @@ use model::Error;
 use program::terminal;
 use results::ExitReason;
 
-use cli::{Cli, Command, UnparsedOptions, hint_for_unknown, with_script_before_baseline};
+use cli::{
+    Cli, Command, UnparsedOptions, hint_for_unknown, with_script_before_baseline,
+    with_texts_attached,
+};
 use commands::K6Call;
 
 const NAME: &str = "tminus";
@@ -47,7 +50,7 @@ pub async fn main() -> ExitCode {
         None => env::args_os().collect(),
     };
     // `--baseline` takes any number of files, so clap would take a script after it for one of them.
-    let arguments = with_script_before_baseline(words.into_iter());
+    let arguments = with_script_before_baseline(with_texts_attached(words).into_iter());
     if k6_call.is_none() {
         remove_earlier_results(&arguments);
     }

@@ -223,6 +223,18 @@ fn nothing_says_passed_if_the_history_cannot_be_written(mode: Mode) {
 }
 
 #[test]
+fn a_note_may_begin_with_a_hyphen() {
+    let local = shop();
+    let mut command = local.command(&[], "shop.js --history history");
+    Process::start(command.args(["--note", "- 1.10"])).ends_with(0);
+    assert!(page(&local).contains(">- 1.10<"), "{}", page(&local));
+    // An empty variable without quotes must not cost the next option.
+    local
+        .start(&[], "shop.js --note --start-only")
+        .ends_with(64);
+}
+
+#[test]
 fn the_recorded_histories_show_all_their_runs_and_no_zero_for_what_they_lack() {
     let releases = fs::read_dir(project().join("tests/released"))
         .unwrap()
