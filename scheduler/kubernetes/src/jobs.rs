@@ -133,6 +133,20 @@ impl Jobs {
         }
     }
 
+    /// If a Job was deleted, learns which containers had failed by then. A poll cannot, because it fails.
+    ///
+    /// `may_wait`: whether to wait a few seconds for what the nodes have yet to publish.
+    pub async fn catch_up_after_deletion(&mut self, may_wait: bool) {
+        if self
+            .members
+            .iter()
+            .any(|member| member.watched.is_deleted())
+        {
+            let members = self.members.iter_mut();
+            join_all(members.map(|member| member.watched.catch_up_after_deletion(may_wait))).await;
+        }
+    }
+
     pub fn members(&self) -> &[Member] {
         &self.members
     }
@@ -403,8 +417,10 @@ impl Backend for Jobs {
     async fn ends_of_commands(
         &mut self,
         outcome: &StageOutcome,
-        _is_cancelled: bool,
+        is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
+        self.catch_up_after_deletion(!is_cancelled && outcome.error.is_none())
+            .await;
         self.members
             .iter()
             .flat_map(|member| member.after_k6(outcome))

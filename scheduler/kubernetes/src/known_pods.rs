@@ -16,7 +16,8 @@ use protocol::{Report, RunnerName, StageName};
 
 use crate::job_objects::{has_finished, node_of};
 use crate::runner_status::{
-    has_failed_by_itself, reason_of_gap, removal_reason, time_until_reason,
+    has_failed_by_itself, has_failed_without_signal, reason_of_gap, removal_reason,
+    time_until_reason,
 };
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
@@ -68,23 +69,15 @@ impl KnownPods {
 
     /// Adds the pods that exist now, and records which of them are being removed.
     pub fn update(&mut self, job: &Job, pods: &[Arc<Pod>]) {
-        for known in self.pods.values_mut() {
-            known.exists = false;
-        }
         for pod in pods {
-            let known = self
-                .pods
-                .entry(RunnerName::new(pod.name_any()))
-                .or_default();
-            known.node = node_of(pod).map(str::to_owned);
-            known.removal_reason = removal_reason(pod, job);
-            known.has_failed_by_itself = has_failed_by_itself(
-                pod,
-                known.removal_reason.is_some(),
-                known.has_failed_by_itself,
-            );
-            known.last_seen = Some(pod.clone());
-            known.exists = true;
+            self.observe(job, pod.clone());
+        }
+        let names: HashSet<_> = pods
+            .iter()
+            .map(|pod| RunnerName::new(pod.name_any()))
+            .collect();
+        for (name, known) in &mut self.pods {
+            known.exists = names.contains(name);
         }
         // The Job may give up on a pod only after that is gone.
         for known in self.pods.values_mut() {
@@ -92,6 +85,34 @@ impl KnownPods {
                 known.reason_of_gap = reason_of_gap(pod, job, removal);
             }
         }
+    }
+
+    /// Records a version of a pod. Only the order of its versions shows whether it failed before its removal.
+    pub fn observe(&mut self, job: &Job, pod: Arc<Pod>) {
+        let known = self
+            .pods
+            .entry(RunnerName::new(pod.name_any()))
+            .or_default();
+        known.node = node_of(&pod).map(str::to_owned);
+        known.removal_reason = removal_reason(&pod, job);
+        known.has_failed_by_itself =
+            has_failed_by_itself(&pod, known.removal_reason.is_some(), known.has_failed_by_itself);
+        known.last_seen = Some(pod);
+    }
+
+    /// The same once a Job is deleted, without the ends that its deletion explains. A node may publish a failure only
+    /// after the deletion that followed it.
+    pub fn observe_after_deletion(&mut self, job: &Job, pod: Arc<Pod>) {
+        if removal_reason(&pod, job).is_none() || has_failed_without_signal(&pod) {
+            self.observe(job, pod);
+        }
+    }
+
+    pub fn all_last_seen(&self) -> Vec<Arc<Pod>> {
+        self.pods
+            .values()
+            .filter_map(|pod| pod.last_seen.clone())
+            .collect()
     }
 
     pub fn last_seen(&self, name: &RunnerName) -> Option<&Arc<Pod>> {
@@ -190,6 +211,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::job_objects::{status_by_name, termination};
 
     /// Pods that have ended. A name ending in `+1` means that the pod replaced an evicted one.
     fn pods(names: &[&str]) -> Vec<Arc<Pod>> {
@@ -271,6 +293,42 @@ mod tests {
             let mut runner = fixtures::with_status("a", Status::Running);
             known.describe(&mut runner);
             assert_eq!(runner.was_removed, was_removed, "{before} {during}");
+        }
+    }
+
+    #[test]
+    fn a_failure_outlasts_the_deletion_of_its_job() {
+        // Each word is a version of the pod: its container's exit code if it has one, and `d` during its deletion.
+        for (versions, last_code) in [
+            ("- 3 3d", Some(3)),
+            ("- -d 3d", Some(3)),
+            ("- 137 137d", Some(137)),
+            ("- 0 0d", Some(0)),
+            ("- -d 143d", None),
+            ("- -d 137d", None),
+            // A script may trap the signal, and leave its work undone.
+            ("- -d 0d", None),
+        ] {
+            let mut known = KnownPods::default();
+            for word in versions.split(' ') {
+                let state = match word.trim_end_matches('d').parse::<i32>() {
+                    Ok(code) => json!({"terminated": {"exitCode": code}}),
+                    Err(_) => json!({"running": {}}),
+                };
+                let deleted_at = word.ends_with('d').then_some("2030-01-01T00:00:00Z");
+                let pod = json!({
+                    "metadata": {"name": "a", "deletionTimestamp": deleted_at},
+                    "spec": {"containers": [{"name": "k6", "env": [{"name": "TMINUS_RUN"}]}]},
+                    "status": {"containerStatuses": [{"name": "k6", "state": state}]},
+                });
+                known.observe_after_deletion(
+                    &Job::default(),
+                    Arc::new(serde_json::from_value(pod).unwrap()),
+                );
+            }
+            let pod = known.last_seen(&"a".into()).unwrap();
+            let end = status_by_name(pod, "k6").and_then(termination);
+            assert_eq!(end.map(|end| end.exit_code), last_code, "{versions}");
         }
     }
 

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures_util::StreamExt;
 use k8s_openapi::api::coordination::v1::Lease;
-use kube::Api;
 use kube::api::ListParams;
 use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Api, ResourceExt};
 use model::Error;
 use program::{lock, warn_if_it_lasts, warn_of_runner};
 use protocol::store::kubernetes;
@@ -24,6 +24,8 @@ const MEMORY_BUDGET: usize = 512 * 1024 * 1024;
 /// Each runner's latest report for each test stage (a warm-up, or the main test).
 struct LastReports {
     by_runner: HashMap<(StageName, RunnerName), Arc<Report>>,
+    /// The highest `resourceVersion` of each Lease, by its name.
+    versions: HashMap<String, u128>,
     /// How much of the memory budget is left.
     free_bytes: usize,
 }
@@ -31,7 +33,31 @@ struct LastReports {
 impl LastReports {
     /// `most_bytes`: the maximum size of all reports together.
     fn new(most_bytes: usize) -> Self {
-        Self { by_runner: HashMap::new(), free_bytes: most_bytes }
+        Self {
+            by_runner: HashMap::new(),
+            versions: HashMap::new(),
+            free_bytes: most_bytes,
+        }
+    }
+
+    /// Stores the report in a Lease, unless a newer version of that has come first. The watch and a list can overtake
+    /// each other.
+    fn update(&mut self, lease: &Lease) -> Result<(), StoreError> {
+        if let Some(version) = lease
+            .resource_version()
+            .and_then(|text| text.parse::<u128>().ok())
+        {
+            let highest = self.versions.entry(lease.name_any()).or_default();
+            if version < *highest {
+                return Ok(());
+            }
+            *highest = version;
+        }
+        // A Lease with this run's label may contain no report.
+        if let Some(report) = kubernetes::report(lease)? {
+            self.insert(report);
+        }
+        Ok(())
     }
 
     /// Stores a report in place of the runner's previous one. If the report is too large for the room that is left, its
@@ -120,12 +146,9 @@ impl Reports {
     }
 
     fn store_report_from(&self, lease: &Lease) {
-        match kubernetes::report(lease) {
-            Ok(Some(report)) => self.lock().insert(report),
-            // The Lease has this run's label, but contains no report.
-            Ok(None) => {}
+        if let Err(error) = self.lock().update(lease) {
             // Each runner may cause a different error, so only the first few are logged.
-            Err(error) => warn_of_runner(format!("a runner's report: {error}")),
+            warn_of_runner(format!("a runner's report: {error}"));
         }
     }
 
@@ -142,8 +165,29 @@ impl Reports {
 #[cfg(test)]
 mod tests {
     use protocol::{Interval, LatencyHistogram};
+    use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn an_older_lease_does_not_replace_a_newer_one() {
+        for (versions, expected) in [(["9", "10"], "10"), (["10", "9"], "10"), (["b", "a"], "a")] {
+            let mut reports = LastReports::new(MEMORY_BUDGET);
+            for version in versions {
+                let mut report = Report::new(&StageName::main(), &"a".into());
+                report.reason = Some(version.to_owned());
+                let lease = json!({"metadata": {
+                    "name": "tminus-a-main", "resourceVersion": version,
+                    "annotations": {"tminus/report": serde_json::to_string(&report).unwrap()},
+                }});
+                reports
+                    .update(&serde_json::from_value(lease).unwrap())
+                    .unwrap();
+            }
+            let kept = reports.by_runner.values().next().unwrap();
+            assert_eq!(kept.reason.as_deref(), Some(expected), "{versions:?}");
+        }
+    }
 
     #[test]
     fn reports_for_which_there_is_no_room_come_without_a_result() {

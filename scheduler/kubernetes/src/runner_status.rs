@@ -35,7 +35,8 @@ use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
 pub use removal::{
-    failure_by_storage, has_failed_by_itself, reason_of_gap, removal_reason, time_until_reason,
+    failure_by_storage, has_failed_by_itself, has_failed_without_signal, reason_of_gap,
+    removal_reason, time_until_reason,
 };
 
 /// The state of the cluster at one moment.

@@ -26,6 +26,7 @@ use protocol::store::retry::{retry_unless_refused, retry_while_busy};
 use protocol::{Published, RunMessage, RunnerName, StageName, Store, StoreError, Uncompared};
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::{Instant, sleep};
 
 use super::runner_status::{self, ClusterState};
@@ -35,6 +36,8 @@ use crate::reports::Reports;
 use crate::{JobAddress, client, job_objects, server_name};
 
 const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long the nodes may take to publish the ends of containers that came just before their Job's deletion.
+const LAST_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One Job and its runners, with the connection to their cluster.
 pub struct WatchedJob {
@@ -47,6 +50,10 @@ pub struct WatchedJob {
     jobs: reflector::Store<Job>,
     /// The pods of the Job.
     pods: reflector::Store<Pod>,
+    /// Their versions that `known_pods` has yet to see. A pod can fail and be deleted between two polls.
+    pod_versions: UnboundedReceiver<Pod>,
+    /// None until the Job is known to be deleted.
+    last_status_deadline: Option<Instant>,
     /// All events of the namespace. They explain why the Job cannot create pods, and what prevents a pod from starting.
     events: reflector::Store<Event>,
     pub(crate) reports: Reports,
@@ -126,11 +133,16 @@ impl WatchedJob {
         let last_outage = LastOutage::default();
         let jobs_of_name = watch_config().fields(&format!("metadata.name={}", job.name_any()));
         let pods_of_job = watch_config().labels(&job_objects::pod_selector(&job));
+        let (sender, pod_versions) = unbounded_channel();
+        // This fails only if nobody needs the pods any longer.
+        let keep_version = move |pod| drop(sender.send(pod));
         let mut cluster = Self {
             messages: Messages::new(store(&client, &job)),
-            jobs: keep_copy(jobs, jobs_of_name, &last_outage),
-            pods: keep_copy(pods, pods_of_job, &last_outage),
-            events: keep_copy(events, watch_config(), &last_outage),
+            jobs: keep_copy(jobs, jobs_of_name, &last_outage, drop),
+            pods: keep_copy(pods, pods_of_job, &last_outage, keep_version),
+            pod_versions,
+            last_status_deadline: None,
+            events: keep_copy(events, watch_config(), &last_outage, drop),
             reports: Reports::watch(leases, &uid).await?,
             // This is filled in below, once the watch has delivered the pods.
             known_pods: KnownPods::default(),
@@ -152,6 +164,40 @@ impl WatchedJob {
     /// The Job and its pods as they are now. Fails if the Job was deleted.
     pub fn job_and_pods(&self) -> Result<(Arc<Job>, Vec<Arc<Pod>>), Error> {
         Ok((self.current_job()?, self.pods.state()))
+    }
+
+    /// The same, or what was last seen of them if the Job was deleted.
+    pub fn last_job_and_pods(&self) -> (Arc<Job>, Vec<Arc<Pod>>) {
+        self.job_and_pods().unwrap_or_else(|_deleted| {
+            (Arc::new(self.job.clone()), self.known_pods.all_last_seen())
+        })
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.current_job().is_err()
+    }
+
+    /// See [`Jobs::catch_up_after_deletion`](crate::jobs::Jobs::catch_up_after_deletion).
+    pub(crate) async fn catch_up_after_deletion(&mut self, may_wait: bool) {
+        if may_wait && self.is_deleted() {
+            let deadline = *self
+                .last_status_deadline
+                .get_or_insert(Instant::now() + LAST_STATUS_TIMEOUT);
+            while Instant::now() < deadline && !self.have_pods_finished() {
+                sleep(JOB_POLL_INTERVAL).await;
+            }
+        }
+        while let Ok(pod) = self.pod_versions.try_recv() {
+            self.known_pods
+                .observe_after_deletion(&self.job, Arc::new(pod));
+        }
+    }
+
+    fn have_pods_finished(&self) -> bool {
+        self.pods
+            .state()
+            .iter()
+            .all(|pod| job_objects::has_finished(pod))
     }
 
     /// Whether any `tminus` has begun to start the Job's runners, or has aborted them.
@@ -210,6 +256,9 @@ impl WatchedJob {
     /// Returns the current state of a stage in this Job.
     pub(crate) async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let (job, pods) = self.job_and_pods()?;
+        while let Ok(pod) = self.pod_versions.try_recv() {
+            self.known_pods.observe(&job, Arc::new(pod));
+        }
         self.known_pods.update(&job, &pods);
         // Kueue keeps a Job suspended while it waits in its queue.
         let is_queued = job_objects::is_suspended(&job) && job_objects::queue(&job).is_some();
@@ -399,24 +448,32 @@ fn is_being_deleted(job: &Job) -> bool {
 }
 
 /// Returns a copy of all objects that match `selection`. A background watch keeps it up to date until this program
-/// ends, and records in `last_outage` when the API server is unreachable.
+/// ends, and records in `last_outage` when the API server is unreachable. `on_version` gets each version of each object.
 fn keep_copy<K>(
     api: Api<K>,
     selection: watcher::Config,
     last_outage: &LastOutage,
+    on_version: impl Fn(K) + Send + 'static,
 ) -> reflector::Store<K>
 where
     K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     K::DynamicType: Clone + Default + Eq + Hash,
 {
     let (copy, writer) = reflector::store();
-    let mut changes = watcher(api, selection).reflect(writer).boxed();
+    let mut changes = watcher(api, selection)
+        .reflect(writer)
+        .applied_objects()
+        .boxed();
     let last_outage = last_outage.clone();
     tokio::spawn(async move {
         while let Some(change) = changes.next().await {
-            let Err(watch_error) = change else {
-                // `reflect` has already written this change to the copy.
-                continue;
+            let watch_error = match change {
+                Ok(object) => {
+                    // `reflect` has already written it to the copy.
+                    on_version(object);
+                    continue;
+                }
+                Err(error) => error,
             };
             // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.
             if let Some(error) = pause_after_watch_error(watch_error).await {

@@ -46,6 +46,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>, stage: &EndedStage) {
                 .map(|member| end_job(member, stage, &has_announced_wait)),
         )
         .await;
+        jobs.catch_up_after_deletion(outcome.error.is_none()).await;
     };
     if run.unless_cancelled(outcome, end_all).await.is_some() {
         return;
@@ -152,7 +153,7 @@ pub fn ends_shown_by_pods(jobs: &Jobs, stage: &EndedStage) -> Vec<(RunnerName, A
     let mut ends = Vec::new();
     let mut logs = GroupedRunners::default();
     for member in jobs.members() {
-        let Ok((job, pods)) = member.watched.job_and_pods() else { continue };
+        let (job, pods) = member.watched.last_job_and_pods();
         for pod in pods {
             let end = failure_after_stages(&pod, &job);
             let name = Some(RunnerName::new(pod.name_any()));

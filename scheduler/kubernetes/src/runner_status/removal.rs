@@ -132,6 +132,14 @@ pub fn has_failed_by_itself(pod: &Pod, is_being_removed: bool, had_failed: bool)
     !is_explained_late && (had_failed || (!failures.is_empty() && !is_being_removed))
 }
 
+/// Whether a stage's container has failed, and not as one does that a removal stops.
+pub fn has_failed_without_signal(pod: &Pod) -> bool {
+    let statuses = agent_container_statuses(pod).into_iter().flatten();
+    let mut ends = statuses.filter_map(termination);
+    ends.any(|end| end.exit_code != 0 && !is_end_by_signal(end))
+        || failure_by_storage(pod).is_some()
+}
+
 fn is_end_by_signal(end: &ContainerStateTerminated) -> bool {
     let was_stopped = u8::try_from(end.exit_code).is_ok_and(|code| {
         matches!(ExitMeaning::from_code(code), ExitMeaning::Interrupted | ExitMeaning::Killed)

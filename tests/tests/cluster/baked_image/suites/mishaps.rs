@@ -32,6 +32,38 @@ fn a_pod_that_is_evicted_after_its_only_test_is_a_warning() {
 }
 
 #[test]
+fn a_job_that_is_deleted_after_its_test_fails_only_if_a_step_has() {
+    let reader = Reader::new("deleted-after");
+    let delete_job =
+        || kubectl(&["-n", "deleted-after", "delete", "jobs", "--all", "--cascade=foreground"]);
+    let line = "t first && pause && exit 3";
+    let mut tminus = reader.start_line(line, "");
+    reader.wait_for(2, "/first/returned/0");
+    delete_job();
+    let output = tminus.ends_with(0);
+    assert!(output.contains("removed after"), "{output}");
+
+    reader.target.forget();
+    let mut tminus = reader.start_line(line, "");
+    reader.wait_for(2, "/first/returned/0");
+    // It then learns of the failure and of the deletion between two polls.
+    tminus.signal(Signal::SIGSTOP);
+    reader.target.end_load();
+    kubectl(&[
+        "-n",
+        "deleted-after",
+        "wait",
+        "--for=condition=failed",
+        "--timeout=2m",
+        "job/deleted-after",
+    ]);
+    delete_job();
+    tminus.signal(Signal::SIGCONT);
+    let output = tminus.ends_with(3);
+    assert!(output.contains("failed after k6 had finished"), "{output}");
+}
+
+#[test]
 fn a_second_tminus_takes_over_in_the_second_test() {
     let reader = Reader::new("suite-taken-over");
     let killed = reader.start_line("t first; t endless; t last", "--history history");
