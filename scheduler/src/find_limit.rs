@@ -316,12 +316,8 @@ where
         if let Some(mismatches) = search.compare(&History::from_options(options), options) {
             print_error_line(report::unused_history_text(&mismatches));
         }
-        let mut build = BuildEnd {
-            subject: self.options.subject.clone(),
-            runs: Vec::new(),
-            options,
-            unfinished: None,
-        };
+        let mut build =
+            BuildEnd { subject: self.options.subject.clone(), runs: Vec::new(), options };
         // The name is unknown if the search was stopped before its first trial had runners.
         let history = history_for_saving.filter(|_| !search.test_name.is_empty());
         if history.is_some() {

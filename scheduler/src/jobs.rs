@@ -194,8 +194,8 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
     start.sharing.add_stored(stored_run.sharing);
     // Without `--wait`, there is no verdict.
     if start.wait {
-        let all_options = start.options.given.with_stored(&stored_run.options)?;
-        start.options = TestOptions { caller: start.options.caller.clone(), ..all_options.test };
+        let all_options = start.options.with_stored(&stored_run.options)?;
+        start.options = all_options.test;
         start.target = all_options.target;
     }
     stored_run.pass_on_start_only(&mut start.options)?;

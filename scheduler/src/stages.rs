@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use compare::history::History;
 use coordinator::{Backend, EndedStage, Run, StageRun, StageStart, WaitFor};
-use delivery::results_directory;
+use delivery::{record_beginning, results_directory};
 use model::{Error, Stage, StageKind, StageOutcome};
 use observe::Observation;
 use observe::output::target_parts;
@@ -45,6 +45,7 @@ pub async fn start_stages(
     let options = &agenda.options;
     let (last, before_last) = agenda.starts.split_last().expect("a run has a stage");
     check_gates(run, options, &agenda.starts, target)?;
+    record_beginning(&run.backend().test_name(), options);
     let mut earlier = Vec::new();
     // The stage after which no other can start.
     let mut stopped_by = None;
@@ -95,8 +96,7 @@ async fn run_last_stage(
     let (mut last, mut ended, mut has_further_test) =
         run_stage(run, &agenda.options, start, &earlier, target).await?;
     let is_suite = has_further_test || ended.outcome.is_in_suite();
-    let mut suite =
-        is_suite.then(|| Suite::new(run.backend().test_name(), &earlier, &agenda.options));
+    let mut suite = is_suite.then(|| Suite::new(run.backend().test_name(), &earlier));
     if let Some(suite) = &mut suite {
         suite.deliver_test(&mut last, &ended, agenda);
         let mut stage = start.stage.clone();

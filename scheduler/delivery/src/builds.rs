@@ -12,7 +12,7 @@ use report::{HistoryPage, Pages};
 use results::{ExitReason, OutputDirectory, ResultOptions, Verdict};
 
 use crate::files::history_files;
-use crate::unfinished::UnfinishedRecord;
+use crate::unfinished::record_run;
 
 /// What the history must know about a build, besides its verdict.
 pub struct BuildEnd<'a> {
@@ -20,8 +20,6 @@ pub struct BuildEnd<'a> {
     pub subject: String,
     pub runs: Vec<RunId>,
     pub options: &'a ResultOptions,
-    /// What has stood for it in the history so far, if it is a command or a suite.
-    pub unfinished: Option<&'a UnfinishedRecord>,
 }
 
 /// What one delivery has written to the history so far.
@@ -34,8 +32,12 @@ impl HistoryUpdate {
     pub fn keep_run(
         &mut self,
         summary: SummaryFile,
+        unfinished_record: Option<&str>,
         directory: &OutputDirectory,
     ) -> Result<(), String> {
+        if let Some((run, name)) = summary.tminus.run_id().zip(unfinished_record) {
+            record_run(run, name, directory);
+        }
         let name = History::save(summary, directory)
             .map_err(|error| not_in_history_text(directory, &error))?;
         self.written
@@ -50,7 +52,7 @@ impl HistoryUpdate {
         verdict: Verdict,
         last_line: String,
     ) -> Result<Option<HistoryPage>, String> {
-        let BuildEnd { subject, runs, options, unfinished } = build;
+        let BuildEnd { subject, runs, options } = build;
         // A `k6 run` in the user's command is only a part of that command's build.
         let Some(directory) = options
             .history_for_saving()
@@ -64,8 +66,8 @@ impl HistoryUpdate {
             .and_then(|stored| stored.add(record, &directory));
         let page = saved.and_then(|name| {
             names.extend(name);
-            if let Some(unfinished) = unfinished {
-                unfinished.remove(&directory)?;
+            if let Some(unfinished) = &options.unfinished_record {
+                directory.remove(unfinished)?;
             }
             history_files::write_overview(runs, &directory, options, &mut names)
         });
@@ -94,7 +96,7 @@ pub fn end_with_error(error: &Error, subject: String, options: &ResultOptions) {
         _ => name_without_secrets(&first_clean_line(&error.to_string())),
     };
     let last_line = format!("failed with exit code {}: {why}", verdict.exit_code());
-    let build = BuildEnd { subject, runs: Vec::new(), options, unfinished: None };
+    let build = BuildEnd { subject, runs: Vec::new(), options };
     // The build has failed anyway, perhaps because of this very directory.
     let history = HistoryUpdate::default()
         .end_build(&build, verdict, last_line)

@@ -12,7 +12,7 @@ use results::{OutputDirectory, ResultOptions};
 
 use crate::files::part_marker::unmark;
 use crate::files::result_files::{copy_result, move_result, remove_result_files, write};
-use crate::{BuildEnd, Delivery, UnfinishedRecord, deliver, why_not_saved};
+use crate::{BuildEnd, Delivery, deliver, why_not_saved};
 
 /// Copies the result of a command's first test to `test-1`. Its other files stay where the command's next step finds them.
 pub fn set_first_result_aside(directory: &OutputDirectory) -> Result<()> {
@@ -22,7 +22,6 @@ pub fn set_first_result_aside(directory: &OutputDirectory) -> Result<()> {
 pub fn deliver_command(
     command: &mut CommandResult,
     directory: Option<OutputDirectory>,
-    unfinished: &UnfinishedRecord,
     options: &ResultOptions,
 ) {
     let mut is_written = !command.is_suite && command.is_told_by_only_test();
@@ -41,12 +40,7 @@ pub fn deliver_command(
             None => is_written = true,
         }
     }
-    let build = Some(BuildEnd {
-        subject: command.subject(),
-        runs: command.runs(),
-        options,
-        unfinished: Some(unfinished),
-    });
+    let build = Some(BuildEnd { subject: command.subject(), runs: command.runs(), options });
     let Ok(()) = deliver(
         command,
         Delivery { is_written, build, ..Delivery::for_test(directory, options) },

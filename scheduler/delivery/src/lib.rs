@@ -30,7 +30,7 @@ pub use files::earlier_results::{
 pub use files::file_names::RESULT_FILES;
 pub use files::own_files::add_own_file;
 pub use files::result_files::{remove_page, write_files, write_live, write_trial};
-pub use unfinished::{UnfinishedRecord, write_unfinished};
+pub use unfinished::{begin_build, record_beginning, record_tests, write_unfinished};
 
 /// Where a result goes.
 pub struct Delivery<'a> {
@@ -47,6 +47,8 @@ pub struct Delivery<'a> {
     pub returned_files: Vec<(RunnerName, ReturnedFiles)>,
     /// The history that keeps it as a run.
     pub history: Option<OutputDirectory>,
+    /// See [`ResultOptions::unfinished_record`].
+    pub unfinished_record: Option<String>,
     /// Set if its verdict is that of the whole build.
     pub build: Option<BuildEnd<'a>>,
 }
@@ -62,6 +64,7 @@ impl Delivery<'_> {
             script_summaries: Vec::new(),
             returned_files: Vec::new(),
             history: None,
+            unfinished_record: None,
             build: None,
         }
     }
@@ -70,6 +73,7 @@ impl Delivery<'_> {
     pub fn for_test(directory: Option<OutputDirectory>, options: &ResultOptions) -> Self {
         Self {
             needs_files: options.needs_files(),
+            unfinished_record: options.unfinished_record.clone(),
             ..Self::new(directory, options.output)
         }
     }
@@ -118,10 +122,11 @@ fn update_history(
     delivery: &Delivery,
     pages: &mut Pages,
 ) -> Option<String> {
+    let unfinished_record = delivery.unfinished_record.as_deref();
     let kept = delivery
         .history
         .as_ref()
-        .map(|directory| history.keep_run(result.json(), directory));
+        .map(|directory| history.keep_run(result.json(), unfinished_record, directory));
     let page = delivery
         .build
         .as_ref()

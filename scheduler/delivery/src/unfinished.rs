@@ -1,64 +1,95 @@
-//! What a command or a suite leaves behind if `tminus` is killed. The results of its tests alone would look like a build
-//! that has passed.
+//! What a build leaves behind if `tminus` is killed. Its warm-up or its first tests alone would look like a build that has
+//! passed.
+//!
+//! The history has a record of each build from its beginning. The page and the CSV get its row when the next build ends,
+//! because they take too long to write before a test.
 //!
 //! An error here fails nothing. If it lasts, it fails the result that takes the place of this one.
 
-use std::ffi::OsString;
-use std::io;
-
 use chrono::Utc;
 use compare::history::BuildRecord;
+use record::RunId;
 use report::{CommandResult, Deliverable};
 use results::{OutputDirectory, ResultOptions};
-use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::files::result_files::write_files;
 
-/// The history's record of a command or a suite that has not ended yet.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct UnfinishedRecord {
-    /// `--history`
-    history: Option<OsString>,
-    file_name: String,
+/// Gives a call of `tminus` its unfinished record, which its last result or its error replaces.
+///
+/// `subject`: what its results are going to be called, as far as the options tell.
+pub fn begin_build(subject: &str, options: &mut ResultOptions) {
+    options.unfinished_record = Some(BuildRecord::new_file_name(Utc::now()));
+    record_beginning(subject, options);
 }
 
-impl UnfinishedRecord {
-    pub fn new(options: &ResultOptions) -> Self {
-        Self {
-            history: options.history.clone().map(OsString::from),
-            file_name: BuildRecord::new_file_name(Utc::now()),
+/// Call this again once the runners are found. Only their Jobs tell the true name, and may bring a `--history`.
+pub fn record_beginning(subject: &str, options: &ResultOptions) {
+    // A `k6 run` in the user's command is only a part of that command's build.
+    if !options.is_output_of_k6
+        && let Some(name) = &options.unfinished_record
+        && let Some(directory) = options.history_for_saving()
+    {
+        let without_tests = CommandResult::unfinished(subject.to_owned(), Vec::new());
+        save(&unfinished_record(&without_tests, options), name, &directory);
+    }
+}
+
+/// Call this before a run is saved, so that it never looks like a build of its own. `name`: that of the record's file.
+pub(crate) fn record_run(run: RunId, name: &str, directory: &OutputDirectory) {
+    update(name, directory, |mut record| {
+        add_runs(&mut record, [run]);
+        record
+    });
+}
+
+/// Records what the tests of a command or a suite have found so far.
+pub fn record_tests(command: &CommandResult, options: &ResultOptions) {
+    if let Some(name) = &options.unfinished_record
+        && let Some(directory) = options.history_directory()
+    {
+        update(name, &directory, |earlier| {
+            let mut record = unfinished_record(command, options);
+            // Another test may be running beside the one that has ended.
+            add_runs(&mut record, earlier.runs);
+            record
+        });
+    }
+}
+
+fn unfinished_record(command: &CommandResult, options: &ResultOptions) -> BuildRecord {
+    let record = BuildRecord::new(
+        command.subject(),
+        command.verdict(),
+        command.last_line(),
+        command.runs(),
+        options,
+    );
+    BuildRecord { unfinished: true, ..record }
+}
+
+fn add_runs(record: &mut BuildRecord, runs: impl IntoIterator<Item = RunId>) {
+    for run in runs {
+        if !record.runs.contains(&run) {
+            record.runs.push(run);
         }
     }
+}
 
-    /// The page and the CSV get its row when the next build ends, because they take too long to write between two tests.
-    pub fn save(&self, command: &CommandResult, options: &ResultOptions) {
-        let Some(directory) = self.directory(options) else {
-            return;
-        };
-        let mut record = BuildRecord::new(
-            command.subject(),
-            command.verdict(),
-            command.last_line(),
-            command.runs(),
-            options,
-        );
-        record.unfinished = true;
-        if let Err(error) = record.save(&self.file_name, &directory) {
-            debug!("the history has no record of the unfinished build: {error}");
-        }
+/// Creates no record. A command may have given its test another history, where nothing would remove it.
+fn update(
+    name: &str,
+    directory: &OutputDirectory,
+    change: impl FnOnce(BuildRecord) -> BuildRecord,
+) {
+    if let Some(record) = BuildRecord::read(&directory.path().join(name)) {
+        save(&change(record), name, directory);
     }
+}
 
-    pub(crate) fn remove(&self, directory: &OutputDirectory) -> io::Result<()> {
-        directory.remove(&self.file_name)
-    }
-
-    /// None for a test that its command has given another history, because nothing would remove the record there.
-    fn directory(&self, options: &ResultOptions) -> Option<OutputDirectory> {
-        if options.history.clone().map(OsString::from) != self.history {
-            return None;
-        }
-        options.history_for_saving()
+fn save(record: &BuildRecord, name: &str, directory: &OutputDirectory) {
+    if let Err(error) = record.save(name, directory) {
+        debug!("the history has no record of the unfinished build: {error}");
     }
 }
 

@@ -8,7 +8,7 @@ use report::ADVICE_ON_DROPS;
 use results::{ResultOptions, is_about_target};
 
 use super::SharingOptions;
-use super::given_options::GivenOptions;
+use super::given_options::{AllOptions, GivenOptions, StoredOptions};
 
 /// The options that `--start-only` rules out, besides `--find-limit`.
 const NEED_MEASUREMENTS: [&str; 7] = [
@@ -43,6 +43,17 @@ impl TestOptions {
     /// Call this once the options are parsed, because the test's result may replace these files.
     pub fn read_baselines(&mut self) -> Result<(), Error> {
         compare::read_baselines(&mut self.result).map_err(|error| Error::Usage(error.to_string()))
+    }
+
+    /// See [`GivenOptions::with_stored`]. The options still belong to the same caller and the same build.
+    pub fn with_stored(&self, stored: &StoredOptions) -> Result<AllOptions, Error> {
+        let mut all = self.given.with_stored(stored)?;
+        all.test.caller = self.caller.clone();
+        all.test
+            .result
+            .unfinished_record
+            .clone_from(&self.result.unfinished_record);
+        Ok(all)
     }
 
     /// Fails if an option needs measurements, and there will be none. `is_search`: whether `--find-limit` is set.

@@ -14,7 +14,7 @@ mod per_runner_command;
 use std::ffi::OsString;
 
 use coordinator::Quorum;
-use delivery::{end_with_error, new_directory};
+use delivery::{begin_build, end_with_error, new_directory};
 use model::Error;
 use program::find_k6::find_k6;
 use program::posing::mistake_with_container;
@@ -29,8 +29,9 @@ pub use k6_call::K6Call;
 use one_test::{prepare_directories, run_test, runner_count, subject};
 use per_runner_command::how_often;
 
-pub async fn local(options: LocalOptions) -> Result<ExitReason, Error> {
+pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     let subject = subject(&options)?;
+    begin_build(&subject, &mut options.test.result);
     let result_options = options.test.result.clone();
     run_locally(options)
         .await

@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use chrono::Utc;
 use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
-use delivery::end_with_error;
+use delivery::{begin_build, end_with_error};
 use kube::Client;
 use kubernetes::manifest::{Carrier, Manifest, Package, ScriptFile, Summaries};
 use kubernetes::{ClusterOptions, JobAddress};
@@ -70,6 +70,7 @@ async fn run_in_cluster(mut options: RunOptions) -> Result<ExitReason, Error> {
         return Ok(ExitReason::Passed);
     }
     let subject = subject(&options, &manifests)?;
+    begin_build(&subject, &mut options.test.result);
     let result_options = options.test.result.clone();
     run_manifests(options, manifests, subject.clone())
         .await

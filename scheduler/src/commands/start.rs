@@ -1,7 +1,7 @@
 //! `start`: waits for runners that this program did not create, and starts them.
 
 use coordinator::{Quorum, Run, RunSettings};
-use delivery::end_with_error;
+use delivery::{begin_build, end_with_error};
 use model::{Error, Stage, check};
 use nix::unistd::gethostname;
 use observe::Observation;
@@ -20,8 +20,9 @@ use crate::stages::agenda::Agenda;
 use crate::stages::before_load::{check_directories, check_directories_of_stages};
 use crate::stages::start_stages;
 
-pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
+pub async fn start(mut options: StartOptions) -> Result<ExitReason, Error> {
     let subject = subject(&options)?;
+    begin_build(&subject, &mut options.test.result);
     let result_options = options.test.result.clone();
     start_runners(options)
         .await
@@ -117,7 +118,7 @@ async fn start_in_store(
     if let Some(stored_run) = StoredRun::read(&machine.messages, &stages[0]).await? {
         sharing.add_stored(stored_run.sharing);
         if options.wait {
-            test = test.given.with_stored(&stored_run.options)?.test;
+            test = test.with_stored(&stored_run.options)?.test;
         }
         stored_run.pass_on_start_only(&mut test)?;
     }

@@ -45,12 +45,7 @@ pub fn deliver_stage(stage: &mut StageResult, place: Place, agenda: &Agenda) {
         Place::Last { earlier } => {
             let mut runs = run_ids(earlier);
             runs.extend(summary.run_id());
-            delivery.build = Some(BuildEnd {
-                subject: summary.test_name.clone(),
-                runs,
-                options,
-                unfinished: None,
-            });
+            delivery.build = Some(BuildEnd { subject: summary.test_name.clone(), runs, options });
             stage.is_last = true;
         }
     }

@@ -4,7 +4,7 @@ use std::mem;
 use std::rc::Rc;
 
 use coordinator::EndedStage;
-use delivery::{UnfinishedRecord, deliver_command, results_directory, write_unfinished};
+use delivery::{deliver_command, record_tests, results_directory, write_unfinished};
 use model::test_label;
 use record::RunId;
 use report::{CommandResult, Deliverable, StageResult, TestOfCommand};
@@ -20,20 +20,18 @@ pub struct Suite {
     earlier_runs: Vec<RunId>,
     tests: Vec<TestOfCommand>,
     end: SuiteEnd,
-    unfinished: UnfinishedRecord,
     /// None until it is delivered.
     pub verdict: Option<Verdict>,
 }
 
 impl Suite {
     /// `earlier`: the results of the stages before its first test.
-    pub fn new(name: String, earlier: &[Rc<Summary>], options: &ResultOptions) -> Self {
+    pub fn new(name: String, earlier: &[Rc<Summary>]) -> Self {
         Self {
             name,
             earlier_runs: run_ids(earlier),
             tests: Vec::new(),
             end: SuiteEnd::default(),
-            unfinished: UnfinishedRecord::new(options),
             verdict: None,
         }
     }
@@ -87,7 +85,7 @@ impl Suite {
         if let Some(directory) = results_directory(options, &last.stage, last.shows_stage) {
             write_unfinished(&result, &directory);
         }
-        self.unfinished.save(&result, options);
+        record_tests(&result, options);
         self.tests = result.tests;
     }
 
@@ -100,7 +98,6 @@ impl Suite {
         deliver_command(
             &mut result,
             results_directory(options, &last.stage, last.shows_stage),
-            &self.unfinished,
             options,
         );
         self.verdict = Some(result.verdict());

@@ -11,6 +11,7 @@ use tminus_tests::{Local, Mode, Process, project, test_in_both_modes, until};
 
 test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
 test_in_both_modes!(a_command_that_was_killed_has_not_passed);
+test_in_both_modes!(a_build_that_was_killed_in_its_only_test_has_not_passed);
 test_in_both_modes!(a_later_step_of_a_command_finds_the_numbers_of_its_test);
 test_in_both_modes!(the_tests_of_a_command_share_one_reading_of_the_history);
 test_in_both_modes!(nothing_says_passed_if_the_history_cannot_be_written);
@@ -113,6 +114,39 @@ fn a_command_that_was_killed_has_not_passed(mode: Mode) {
         .map(|row| (row["verdict"] == "unfinished", &*row["exit code"], &*row["runners"]))
         .collect();
     assert_eq!(cells, [(true, "78", "1"), (true, "78", "1"), (false, "0", "2")]);
+}
+
+fn a_build_that_was_killed_in_its_only_test_has_not_passed(mode: Mode) {
+    let local = shop();
+    let directory = local.directory.path();
+    let script = "import http from 'k6/http';
+        import { sleep } from 'k6';
+        export const options = { vus: 2, iterations: 2 };
+        export default () => {
+            if (__ENV.TMINUS_STAGE === 'warm-up') return;
+            http.get(`${__ENV.TARGET}/build/${__ENV.BUILD}`);
+            sleep(60);
+        };";
+    fs::write(directory.join("long.js"), script).unwrap();
+    fs::write(directory.join("load.sh"), "k6 run long.js").unwrap();
+    let calls = ["long.js", "--warm-up 50% long.js", "--warm-up 50% -- sh load.sh"];
+    for (call, number) in calls.into_iter().zip(1..) {
+        let link = format!("BUILD_URL=https://ci.example.com/job/load/{number}/");
+        let options = mode.with(&format!("{link} BUILD={number} --history history"));
+        let mut command = local.command(&[], &format!("{options} {call}"));
+        let mut killed = Process::start(command.process_group(0));
+        until("the main test", || local.target.requests(&format!("/build/{number}")).pop());
+        killpg(killed.id(), Signal::SIGKILL).unwrap();
+        killed.ends_with(137);
+    }
+    build(&local, 4, &mode.with("shop.js --warm-up 50%"), 0);
+    let cells: Vec<_> = rows(&directory.join("history"))
+        .iter()
+        .map(|row| {
+            format!("{}|{}|{}", row["build"], row["exit code"], row["verdict"] == "unfinished")
+        })
+        .collect();
+    assert_eq!(cells, ["1|78|true", "2|78|true", "3|78|true", "4|0|false"]);
 }
 
 fn a_later_step_of_a_command_finds_the_numbers_of_its_test(mode: Mode) {

@@ -41,7 +41,7 @@ pub struct BuildRecord {
     /// Whether any of its runs may have got a start time. None before 0.23.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub has_started: Option<bool>,
-    /// Whether its command or suite has not ended. `ended_at` is then when it was last written.
+    /// Whether it has not ended. `ended_at` is then when it began, or when its last test ended.
     #[serde(skip_serializing_if = "Not::not")]
     pub unfinished: bool,
 }
@@ -89,14 +89,18 @@ impl BuildRecord {
         directory.write(name, &serde_json::to_vec_pretty(self)?)
     }
 
+    /// None if the file is missing or damaged.
+    pub fn read(path: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(path).ok()?).ok()
+    }
+
     /// Oldest first. The runs of a damaged record count as builds of their own.
     pub(super) fn read_all(directory: &Path) -> io::Result<Vec<Self>> {
         let mut records = Vec::new();
         for entry in fs::read_dir(directory)? {
             let path = entry?.path();
             if path.is_file() && path.extension() == Some(BUILD_EXTENSION.as_ref()) {
-                let json = fs::read(path).unwrap_or_default();
-                records.extend(serde_json::from_slice::<Self>(&json).ok());
+                records.extend(Self::read(&path));
             }
         }
         records.retain(|record| !record.subject.is_empty());

@@ -23,7 +23,7 @@ pub struct StoredBuilds {
 
 /// It has a record, or runs, or both.
 pub struct Build<'a> {
-    /// None before 0.22, and if `tminus` was killed outside a command or a suite.
+    /// None before 0.22, and if a `tminus` before 0.25 was killed.
     record: Option<&'a BuildRecord>,
     /// In their order. Empty if none got far enough to have numbers.
     pub runs: Vec<&'a PastRun>,
@@ -101,11 +101,14 @@ impl StoredBuilds {
                 .or_default()
                 .push(run);
         }
-        let mut builds = Vec::new();
+        let mut builds: Vec<Build> = Vec::new();
         // A command that takes over a run from another one has the last word on it, once it has ended.
         let mut records: Vec<_> = self.records.iter().rev().collect();
         records.sort_by_key(|record| record.unfinished);
         for record in records {
+            if record.unfinished && builds.iter().any(|build| build.has_taken_over(record)) {
+                continue;
+            }
             let take = |id: &RunId| {
                 let candidates = unlisted.get_mut(&Some(id.clone()))?;
                 candidates.sort_by_key(|run| {
@@ -114,8 +117,10 @@ impl StoredBuilds {
                 candidates.pop()
             };
             let runs: Vec<_> = record.runs.iter().filter_map(take).collect();
+            let was_killed_before_saving =
+                record.unfinished && record.runs.iter().all(|id| self.count_runs(id) == 0);
             // Otherwise, its runs are a later command's, or the user has removed them.
-            if !runs.is_empty() || record.runs.is_empty() {
+            if !runs.is_empty() || record.runs.is_empty() || was_killed_before_saving {
                 builds.push(Build { record: Some(record), runs });
             }
         }
@@ -149,6 +154,15 @@ impl<'a> Build<'a> {
         let is_next_stage = last.is_warm_up() && last.exit_code == 0 && is_new_stage;
         let is_next_test = next.test.number > last.test.number && !last.is_warm_up();
         is_next_stage || is_next_test || next.test.is_sibling(&last.test)
+    }
+
+    /// Whether it has finished the run that this record's command was following. A Job has only one run at a time.
+    fn has_taken_over(&self, other: &BuildRecord) -> bool {
+        let own = self
+            .record
+            .filter(|own| !own.unfinished && own.subject == other.subject);
+        own.is_some_and(|own| (self.time()..=own.ended_at).contains(&other.ended_at))
+            && self.is_of_job()
     }
 
     /// Without a record, the first test that failed speaks for the build, or else the last run.
@@ -250,7 +264,7 @@ impl<'a> Build<'a> {
         }
     }
 
-    /// Whether its command or suite is still running, or was killed.
+    /// Whether it is still running, or was killed.
     pub fn is_unfinished(&self) -> bool {
         self.record.is_some_and(|record| record.unfinished)
     }
@@ -310,9 +324,24 @@ mod tests {
             ("taken over", vec![record(2, 78, &[1]), record(3, 0, &[1, 2])], "b: 0/1; a: 0/2"),
             ("killed", vec![unfinished(3, &[1, 2])], "b: 0/1; a: 78/2"),
             (
+                "killed before its run was saved",
+                vec![unfinished(9, &[8])],
+                "a: 0/1 0/1 78/0; b: 0/1",
+            ),
+            (
                 "killed while it showed a result again",
                 vec![record(3, 0, &[1, 2]), unfinished(4, &[1])],
                 "b: 0/1; a: 0/2",
+            ),
+            (
+                "killed while it followed",
+                vec![unfinished(2, &[]), record(3, 0, &[1, 2])],
+                "b: 0/1; a: 0/2",
+            ),
+            (
+                "killed in the next build",
+                vec![record(3, 0, &[1, 2]), unfinished(4, &[])],
+                "b: 0/1; a: 0/2 78/0",
             ),
             ("moved away", vec![record(9, 0, &[8])], "b: 0/1; a: 0/1 0/1"),
         ] {

@@ -19,7 +19,6 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use compare::ReplacedBaselines;
-use delivery::UnfinishedRecord;
 use model::Error;
 use program::posing::K6_IS_OUT_OF_REACH;
 use report::TestOfCommand;
@@ -58,7 +57,8 @@ pub struct Invocation {
     pub results_directory: OsString,
     /// What the command's result is called.
     pub name: String,
-    pub unfinished: UnfinishedRecord,
+    /// The name of the file in `--history` that stands for the command until it ends.
+    pub unfinished_record: Option<String>,
     pub baselines: Option<ReplacedBaselines>,
 }
 

@@ -8,7 +8,6 @@ use std::pin::pin;
 use std::time::Duration;
 
 use compare::ReplacedBaselines;
-use delivery::UnfinishedRecord;
 use model::{Error, on_file};
 use nix::sys::signal::Signal;
 use program::posing::pose_as_k6_in;
@@ -57,9 +56,6 @@ pub async fn run_command_once(
     }
 
     let signals = Signals::listen();
-    let Invocation { name, unfinished, .. } = invocation;
-    let not_ended = CommandResult::unfinished(name.clone(), Vec::new());
-    unfinished.save(&not_ended, &options.test.result);
     let end = match command.spawn() {
         Ok(process) => follow(process, &shared, permission, signals, &options.test.result).await,
         Err(error) => CommandEnd::CannotRun {
@@ -71,9 +67,9 @@ pub async fn run_command_once(
     let has_gates = !options.test.result.gates().is_empty();
     let tests = results_of_tests(shared.tests(), has_gates);
     let mut result =
-        CommandResult::new(name, end, shared.refusal(), tests, options.test.stage.tests);
+        CommandResult::new(invocation.name, end, shared.refusal(), tests, options.test.stage.tests);
     let options = &options.test.result;
-    delivery::deliver_command(&mut result, options.results.clone(), &unfinished, options);
+    delivery::deliver_command(&mut result, options.results.clone(), options);
     Ok(result.verdict().reason())
 }
 
@@ -94,7 +90,7 @@ fn invocation(options: &LocalOptions) -> io::Result<Invocation> {
         log_directory: options.dir.clone().expect("`local` has set it").into(),
         results_directory: results.expect("`local` has set it").path().into(),
         name: name_of_test(&options.command),
-        unfinished: UnfinishedRecord::new(&options.test.result),
+        unfinished_record: options.test.result.unfinished_record.clone(),
         baselines: ReplacedBaselines::from_options(&options.test.result),
     })
 }

@@ -12,7 +12,7 @@ use std::process::{self, Command};
 use std::time::Duration;
 use std::{env, fs};
 
-use delivery::{directory_of_test, set_first_result_aside, write_unfinished};
+use delivery::{directory_of_test, record_tests, set_first_result_aside, write_unfinished};
 use model::{Error, name_in_suite, on_file};
 use nix::sys::signal::{Signal, raise};
 use program::find_k6::is_other_command_of_k6;
@@ -171,7 +171,7 @@ impl K6Call {
         let records = self.shared.tests().into_iter();
         let ended = records.filter_map(|record| record.end).collect();
         let command = CommandResult::unfinished(self.invocation.name.clone(), ended);
-        self.invocation.unfinished.save(&command, options);
+        record_tests(&command, options);
         if command.tests.iter().any(|test| test.is_set_aside) {
             write_unfinished(&command, &self.results_of_command());
         }
@@ -247,6 +247,11 @@ impl K6Call {
         options.test.result.output = Output::Text;
         options.test.result.is_output_of_k6 = true;
         options.test.result.history_socket = Some(self.shared.history_socket());
+        options
+            .test
+            .result
+            .unfinished_record
+            .clone_from(&self.invocation.unfinished_record);
 
         let directory =
             prepare_directories(options, || self.invocation.log_directory.clone().into());
