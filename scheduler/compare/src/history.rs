@@ -336,7 +336,7 @@ fn why_test_has_no_runs(test: &TestId, now: &RunRecord, of_other_tests: &[&PastR
         .iter()
         .find(|run| would_history_name_help(test, now, run));
     if let Some(run) = renamed {
-        return Mismatch::OtherName(clean_text(&run.test_name));
+        return Mismatch::OtherName(clean_text(&run.test_name()));
     }
     let Some(newest) = of_other_tests.first() else {
         return Mismatch::NoRuns;
@@ -345,7 +345,7 @@ fn why_test_has_no_runs(test: &TestId, now: &RunRecord, of_other_tests: &[&PastR
         let scripts: Vec<_> = newest.file.scripts().into_iter().collect();
         Mismatch::OtherTest(clean_text(&scripts.join(", ")))
     } else {
-        Mismatch::OtherTest(clean_text(&newest.test_name))
+        Mismatch::OtherTest(clean_text(&newest.test_name()))
     }
 }
 

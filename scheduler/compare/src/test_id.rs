@@ -3,6 +3,7 @@
 //! A script is the same if its name or its content is. A test's number in its suite changes whenever somebody adds one
 //! before it, so only tests of the same script that nothing else tells apart go by their order.
 
+mod build_names;
 mod migrate;
 mod retries;
 mod variants;
@@ -13,11 +14,16 @@ use chrono::{DateTime, Utc};
 use protocol::{ScriptPlan, exit};
 use record::{Order, RunMetadata, RunRecord, VainAttempts};
 
+pub(crate) use build_names::remove_build_numbers;
 use variants::Variant;
 
 #[derive(Debug, Clone, Default)]
 pub struct TestId {
     owner: Owner,
+    /// The number that ends its build's link. None with `--history-name`.
+    build_number: Option<String>,
+    /// Takes the place of an `owner` that is named after its build.
+    owner_without_number: Option<Owner>,
     /// In its suite. A single test has 1.
     pub number: usize,
     /// Empty if they are unknown.
@@ -60,6 +66,10 @@ impl TestId {
             .and_then(|place| place.split_once(" of "))
             .unwrap_or_default();
         let list = tested.history_name.as_deref().unwrap_or(names);
+        let build_number = tested
+            .pipeline
+            .build_number()
+            .filter(|_| tested.history_name.is_none());
         let mut scripts = tested.scripts.clone();
         if scripts.is_empty() && !script.is_empty() {
             scripts.insert(script.to_owned());
@@ -72,6 +82,8 @@ impl TestId {
                 names: list.split(", ").map(str::to_owned).collect(),
                 clusters: clusters.to_owned(),
             },
+            build_number: build_number.map(str::to_owned),
+            owner_without_number: None,
             number,
             scripts,
             content: tested.content.clone(),
@@ -115,11 +127,27 @@ impl TestId {
     }
 
     pub(crate) fn into_owner(self) -> Owner {
-        self.owner
+        self.owner_without_number.unwrap_or(self.owner)
+    }
+
+    fn lasting_owner(&self) -> &Owner {
+        self.owner_without_number.as_ref().unwrap_or(&self.owner)
+    }
+
+    /// What a history calls its Jobs or its command, if they are named after their build.
+    pub(crate) fn name_without_number(&self) -> Option<String> {
+        let names: Vec<_> = self
+            .owner_without_number
+            .as_ref()?
+            .names
+            .iter()
+            .cloned()
+            .collect();
+        Some(names.join(", "))
     }
 
     pub fn has_same_owner(&self, other: &Self) -> bool {
-        self.owner == other.owner
+        self.lasting_owner() == other.lasting_owner()
     }
 
     /// Whether they would be the same test if their Jobs or commands had the same name.
@@ -220,6 +248,7 @@ impl TestId {
 /// Adds what only all tests together show about each of them. `tests`: oldest first.
 pub fn identify<'a>(tests: impl Iterator<Item = &'a mut TestId>) {
     let mut all: Vec<_> = tests.collect();
+    remove_build_numbers(&mut all);
     add_variants(&mut all);
     retries::count_unstarted_tests(&mut all);
     all.retain(|test| test.stage.as_deref() != Some(protocol::WARM_UP));
@@ -265,6 +294,7 @@ impl<'a> Subject<'a> {
 pub fn subject_with_name(subject: &str, name: &str) -> String {
     let Subject { number, script, place, .. } = Subject::parse(subject);
     let owner = match place {
+        Some(place) if name.contains(", ") => format!("Jobs {name} in {place}"),
         Some(place) => format!("Job {name} in {place}"),
         None => name.to_owned(),
     };

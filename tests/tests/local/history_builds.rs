@@ -12,6 +12,7 @@ use tminus_tests::{Local, Mode, Process, project, test_in_both_modes, until};
 test_in_both_modes!(each_build_has_a_row_with_its_own_verdict);
 test_in_both_modes!(a_command_that_was_killed_has_not_passed);
 test_in_both_modes!(a_build_that_was_killed_in_its_only_test_has_not_passed);
+test_in_both_modes!(a_name_with_the_number_of_its_build_has_one_history);
 test_in_both_modes!(a_later_step_of_a_command_finds_the_numbers_of_its_test);
 test_in_both_modes!(the_tests_of_a_command_share_one_reading_of_the_history);
 test_in_both_modes!(nothing_says_passed_if_the_history_cannot_be_written);
@@ -147,6 +148,24 @@ fn a_build_that_was_killed_in_its_only_test_has_not_passed(mode: Mode) {
         })
         .collect();
     assert_eq!(cells, ["1|78|true", "2|78|true", "3|78|true", "4|0|false"]);
+}
+
+fn a_name_with_the_number_of_its_build_has_one_history(mode: Mode) {
+    let local = shop();
+    // The rate of iterations is up to this machine, so the gate allows more than that can vary.
+    for (number, options, code) in [
+        (41, "PAY=0.01", 0),
+        (42, "--min-runners 3", 64),
+        (43, "PAY=300 --baseline-fail 100000% --warm-up 50%", 99),
+    ] {
+        fs::write(local.directory.path().join(format!("load-{number}")), "k6 run shop.js").unwrap();
+        build(&local, number, &format!("{} -- sh load-{number}", mode.with(options)), code);
+    }
+    let cells: Vec<_> = rows(&local.directory.path().join("history"))
+        .iter()
+        .map(|row| format!("{}|{}", row["name"], row["Job or command"]))
+        .collect();
+    assert_eq!(cells, ["load|load-41", "load|load-42", "load|load-43"]);
 }
 
 fn a_later_step_of_a_command_finds_the_numbers_of_its_test(mode: Mode) {

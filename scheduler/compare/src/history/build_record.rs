@@ -7,9 +7,11 @@ use std::{fs, io};
 
 use chrono::{DateTime, Utc};
 use protocol::exit;
-use record::{Pipeline, RunId};
+use record::{Pipeline, RunId, RunMetadata};
 use results::{OutputDirectory, ResultOptions, Verdict, pipeline_from_environment};
 use serde::{Deserialize, Serialize};
+
+use crate::test_id::TestId;
 
 /// The file is JSON, but must not pass for a result in `--baseline history/*.json`.
 pub const BUILD_EXTENSION: &str = "build";
@@ -70,6 +72,16 @@ impl BuildRecord {
             runs,
             unfinished: false,
         }
+    }
+
+    /// It tells only the Job or command.
+    pub(super) fn test(&self) -> TestId {
+        let tested = RunMetadata {
+            history_name: self.history_name.clone(),
+            pipeline: self.pipeline.clone(),
+            ..RunMetadata::default()
+        };
+        TestId::new(&self.subject, &tested)
     }
 
     pub(super) fn has_never_started(&self) -> bool {

@@ -11,7 +11,9 @@ use results::{OutputDirectory, ResultOptions};
 
 use super::build_record::BuildRecord;
 use super::{History, PastRun, RunStatus};
-use crate::test_id::{TestId, owner_name, subject_of_owner, subject_with_name};
+use crate::test_id::{
+    TestId, owner_name, remove_build_numbers, subject_of_owner, subject_with_name,
+};
 
 /// All that a history has stored.
 pub struct StoredBuilds {
@@ -32,7 +34,9 @@ pub struct Build<'a> {
 impl StoredBuilds {
     pub fn load(directory: &OutputDirectory, options: &ResultOptions) -> io::Result<Self> {
         let runs = History::load(directory, options)?.runs;
-        Ok(Self { runs, records: BuildRecord::read_all(&directory.path())? })
+        let mut records = BuildRecord::read_all(&directory.path())?;
+        add_history_names(&mut records, &runs);
+        Ok(Self { runs, records })
     }
 
     /// Saves the record of a build whose runs are saved, and returns its file's name. None if it was no news.
@@ -131,6 +135,18 @@ impl StoredBuilds {
     }
 }
 
+/// Gives a record that is named after its build the name that a run would get, because it may have none.
+fn add_history_names(records: &mut [BuildRecord], runs: &[PastRun]) {
+    let mut tests: Vec<_> = records.iter().map(BuildRecord::test).collect();
+    tests.extend(runs.iter().map(|run| run.test.clone()));
+    remove_build_numbers(&mut tests.iter_mut().collect::<Vec<_>>());
+    for (record, test) in records.iter_mut().zip(&tests) {
+        if let Some(name) = test.name_without_number() {
+            record.history_name = Some(name);
+        }
+    }
+}
+
 /// `runs`: oldest first.
 fn builds_without_records<'a>(runs: impl Iterator<Item = &'a PastRun>) -> Vec<Build<'a>> {
     let mut by_owner: BTreeMap<_, Vec<Build>> = BTreeMap::new();
@@ -179,10 +195,10 @@ impl<'a> Build<'a> {
             .unwrap_or_default()
     }
 
-    /// Its Job or command, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
+    /// Its Job or command, such as `Job checkout in load-test`, with the name that the history gives it.
     pub fn name(&self) -> String {
         match (self.runs.first(), self.record) {
-            (Some(run), _) => subject_of_owner(&run.test_name),
+            (Some(run), _) => subject_of_owner(&run.test_name()),
             (None, Some(BuildRecord { subject, history_name: Some(name), .. })) => {
                 subject_with_name(subject, name)
             }
@@ -190,7 +206,7 @@ impl<'a> Build<'a> {
         }
     }
 
-    /// The name of its Job or command, if `--history-name` has replaced that.
+    /// The name of its Job or command, if the history gives it another.
     pub fn replaced_name(&self) -> Option<&'a str> {
         match self.runs.first() {
             Some(run) => run.replaced_name(),

@@ -28,8 +28,6 @@ const MAX_EXTRA_MISSING_SHARE: f64 = 0.1;
 #[derive(Clone)]
 pub struct PastRun {
     pub start_at: DateTime<Utc>,
-    /// What was tested, such as `Job checkout in load-test`. With `--history-name`, it contains that name.
-    pub test_name: String,
     pub test: TestId,
     pub stage: String,
     pub exit_code: u8,
@@ -97,14 +95,9 @@ fn changed_rows(file: &RunRecord) -> Arc<[DifferenceFields]> {
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
     pub fn read(file: RunRecord) -> Option<Self> {
-        let subject = file.tminus.subject.as_deref()?;
-        let test_name = match file.history_name() {
-            Some(name) => subject_with_name(subject, name),
-            None => subject.to_owned(),
-        };
+        file.tminus.subject.as_ref()?;
         Some(Self {
             start_at: file.tminus.start_at?,
-            test_name,
             stage: file.tminus.stage.clone()?,
             exit_code: file.tminus.exit_code?,
             ..Self::from_k6_file(file)
@@ -115,7 +108,6 @@ impl PastRun {
     pub(super) fn from_k6_file(file: RunRecord) -> Self {
         Self {
             start_at: DateTime::UNIX_EPOCH,
-            test_name: String::new(),
             test: TestId::from_file(&file),
             stage: protocol::MAIN.to_owned(),
             exit_code: file.tminus.exit_code.unwrap_or(0),
@@ -146,15 +138,30 @@ impl PastRun {
         self.stage == stage && id(own_subject).has_same_owner(&id(test_name))
     }
 
-    /// Its [`test_name`](Self::test_name) with its scripts, because one Job or `--history-name` can have several tests.
-    pub fn name_with_scripts(&self) -> String {
-        subject_with_scripts(&self.test_name, &self.file.scripts())
+    /// What was tested, such as `Job checkout in load-test`, with the name that the history gives it.
+    pub fn test_name(&self) -> String {
+        let subject = self.file.tminus.subject.as_deref().unwrap_or_default();
+        match self.history_name() {
+            Some(name) => subject_with_name(subject, &name),
+            None => subject.to_owned(),
+        }
     }
 
-    /// The name of its Job or command, if `--history-name` has replaced that. None if it is only the script's name.
+    /// `--history-name`, or a name without the number of its build. None if the history takes its own.
+    fn history_name(&self) -> Option<String> {
+        let given = self.file.history_name().map(str::to_owned);
+        given.or_else(|| self.test.name_without_number())
+    }
+
+    /// Its [`test_name`](Self::test_name) with its scripts, because one Job or `--history-name` can have several tests.
+    pub fn name_with_scripts(&self) -> String {
+        subject_with_scripts(&self.test_name(), &self.file.scripts())
+    }
+
+    /// The name of its Job or command, if the history gives it another. None if it is only the script's name.
     pub fn replaced_name(&self) -> Option<&str> {
         let own_name = owner_name(self.file.tminus.subject.as_deref()?);
-        let is_replaced = self.file.history_name().is_some();
+        let is_replaced = self.history_name().is_some();
         let is_of_script = self.file.scripts().contains(own_name);
         (is_replaced && !is_of_script).then_some(own_name)
     }

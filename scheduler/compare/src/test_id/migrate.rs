@@ -96,7 +96,9 @@ pub fn add_missing_scenarios(namesakes: &mut [&mut TestId]) {
         .filter(|test| test.stored_scenario.is_some())
     {
         if let Some(start) = test.suite_start {
-            first_suites.entry(test.owner.clone()).or_insert(start);
+            first_suites
+                .entry(test.lasting_owner().clone())
+                .or_insert(start);
         }
     }
     if first_suites.is_empty() {
@@ -108,7 +110,7 @@ pub fn add_missing_scenarios(namesakes: &mut [&mut TestId]) {
     tell_apart(namesakes);
 
     let is_old = |test: &TestId| {
-        let first_suite = first_suites.get(&test.owner);
+        let first_suite = first_suites.get(test.lasting_owner());
         first_suite.is_some_and(|first| test.suite_start.is_none_or(|start| start < *first))
             && test.stored_scenario.is_none()
     };
