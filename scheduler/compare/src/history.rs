@@ -177,6 +177,9 @@ impl History {
                 .map(|run| &mut run.test)
                 .chain([&mut test]),
         );
+        if test.is_uncertain() {
+            return Baselines::for_uncertain_test();
+        }
 
         let mut same_test = Vec::new();
         let mut mismatches = BTreeSet::new();

@@ -15,6 +15,7 @@ use protocol::{ScriptPlan, exit};
 use record::{Order, RunMetadata, RunRecord, VainAttempts};
 
 pub(crate) use build_names::remove_build_numbers;
+use retries::Place;
 use variants::Variant;
 
 #[derive(Debug, Clone, Default)]
@@ -32,8 +33,7 @@ pub struct TestId {
     order: Option<Order>,
     has_stored_order: bool,
     vain_attempts: Option<VainAttempts>,
-    /// How many of those were other tests, and so add to its `order`.
-    unstarted_before: usize,
+    place: Place,
     /// Whether nothing failed in it, except for thresholds.
     has_completed: bool,
     /// `scripts`, as far as k6 has named them. Standard input has no name.
@@ -90,7 +90,7 @@ impl TestId {
             order: tested.order.or((number == 1).then(Order::default)),
             has_stored_order: tested.order.is_some(),
             vain_attempts: tested.vain_attempts,
-            unstarted_before: 0,
+            place: Place::Known,
             has_completed: false,
             files: tested.scripts.clone(),
             stage: None,
@@ -159,6 +159,9 @@ impl TestId {
 
     /// Whether they would be the same test in the same suite.
     pub(crate) fn is_counterpart(&self, other: &Self) -> bool {
+        if self.is_uncertain() || self.place != other.place {
+            return false;
+        }
         if let Some(is_same) = self.matches_by_variant(other) {
             return is_same;
         }
@@ -204,24 +207,26 @@ impl TestId {
         (self.files == other.files).then_some(is_same)
     }
 
-    /// Its order if all tests before it had started.
-    fn full_order(&self) -> Option<Order> {
-        let Order { by_name, by_content } = self.order?;
-        Some(Order {
-            by_name: by_name.saturating_add(self.unstarted_before),
-            by_content: by_content.saturating_add(self.unstarted_before),
-        })
+    /// Whether it may be any of several tests of its script, so that it is the same as no other run.
+    pub(crate) fn is_uncertain(&self) -> bool {
+        self.place == Place::Unknown
+    }
+
+    /// Whether a `k6 run` of its script that never started may have been another test.
+    fn may_follow_other_test(&self) -> bool {
+        self.vain_attempts
+            .is_some_and(|attempts| !attempts.were_same_call)
     }
 
     fn has_same_order(&self, other: &Self) -> bool {
-        match (self.full_order(), other.full_order()) {
+        match (self.order, other.order) {
             (Some(own), Some(others)) => own.by_name == others.by_name,
             _ => self.number == other.number,
         }
     }
 
     fn matches_by_content(&self, other: &Self) -> bool {
-        let order = |test: &Self| test.full_order().map(|order| order.by_content);
+        let order = |test: &Self| test.order.map(|order| order.by_content);
         self.has_same_content(other) && order(self) == order(other)
     }
 
@@ -235,9 +240,11 @@ impl TestId {
         are_known && self.scripts != other.scripts && !self.has_same_content(other)
     }
 
-    /// Lets its order decide.
+    /// Lets its order decide, unless that may be wrong.
     pub(crate) fn forget_variant(&mut self) {
-        self.variant = None;
+        if !self.may_follow_other_test() {
+            self.variant = None;
+        }
     }
 
     fn digest(&self, key: &str) -> Option<&String> {
@@ -250,7 +257,7 @@ pub fn identify<'a>(tests: impl Iterator<Item = &'a mut TestId>) {
     let mut all: Vec<_> = tests.collect();
     remove_build_numbers(&mut all);
     add_variants(&mut all);
-    retries::count_unstarted_tests(&mut all);
+    retries::add_places(&mut all);
     all.retain(|test| test.stage.as_deref() != Some(protocol::WARM_UP));
     migrate::add_missing_orders(&mut all);
 }

@@ -38,7 +38,7 @@ impl Search {
         }
         let has_gate = options.baseline_fail.is_some();
         let mismatches = if runs.is_empty() { ruled_out } else { vec![Mismatch::OtherUnit] };
-        if !options.baselines.is_empty() {
+        if !options.baselines.is_empty() && mismatches != [Mismatch::UncertainTest] {
             self.lacks_baseline = has_gate;
         } else if has_gate {
             self.history_ruled_out = mismatches;

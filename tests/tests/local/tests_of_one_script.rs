@@ -8,6 +8,8 @@ use tminus_tests::{Local, Mode, Process, k6, test_in_both_modes, write_program};
 test_in_both_modes!(
     the_flag_scenario_tells_tests_apart,
     a_test_keeps_its_history_if_the_one_before_it_never_starts,
+    a_test_that_may_be_a_retry_or_the_next_one_is_not_compared,
+    a_test_that_each_build_retries_has_a_history,
     a_retry_continues_the_history_of_its_first_attempt,
     a_retry_in_a_loop_does_not_take_the_history_of_the_next_test,
 );
@@ -76,11 +78,39 @@ fn the_flag_scenario_tells_tests_apart(mode: Mode) {
 
 fn a_test_keeps_its_history_if_the_one_before_it_never_starts(mode: Mode) {
     let local = shop();
-    let line = "for test in browse pay; do TEST=$test k6 run shop.js; done";
+    let line = "for test in browse pay; do k6 run -e TEST=$test shop.js; done";
     let build = |variable| build(&local, &mode.with(variable), line, 0);
     assert_eq!(build(""), [None, None]);
     assert_eq!(build("DOWN=browse").last(), Some(&Some(900.0)));
     assert_eq!(build(""), [Some(5.0), Some(900.0)]);
+}
+
+fn a_test_that_may_be_a_retry_or_the_next_one_is_not_compared(mode: Mode) {
+    let local = shop();
+    let directory = local.directory.path();
+    let read = |file: &str| fs::read_to_string(directory.join(file)).unwrap();
+    let line = "for test in pay browse; do
+            TEST=$test DOWN=$FIRST k6 run shop.js || TEST=$test k6 run shop.js
+        done";
+    let build = |options| build(&local, &mode.with(options), line, 0);
+    assert_eq!(build(""), [None, None]);
+    fs::rename(directory.join("results"), directory.join("first")).unwrap();
+    for options in ["FIRST=pay", "FIRST=pay --baseline first --baseline-fail 10%"] {
+        assert_eq!(build(options), [None, None, None]);
+        let result: Value = serde_json::from_str(&read("results/summary.json")).unwrap();
+        let verdict = result["tminus"]["verdict"].as_str().unwrap();
+        assert!(verdict.contains("not certain which test"), "{verdict}");
+    }
+    assert!(!read("history/history.csv").contains("no. 3"));
+    assert_eq!(build(""), [Some(900.0), Some(5.0)]);
+}
+
+fn a_test_that_each_build_retries_has_a_history(mode: Mode) {
+    let local = shop();
+    let line = "DOWN=$TEST k6 run shop.js || k6 run shop.js";
+    let build = |variable| build(&local, &mode.with(variable), line, 0);
+    assert_eq!(build("TEST=browse"), [None, None]);
+    assert_eq!(build("TEST=pay"), [None, Some(5.0)]);
 }
 
 fn a_retry_in_a_loop_does_not_take_the_history_of_the_next_test(mode: Mode) {

@@ -6,6 +6,7 @@ use super::finished_runs::FinishedRuns;
 use crate::runs::baseline::{
     Baseline, Baselines, counterparts, why_no_test_is_new, with_identities,
 };
+use crate::test_id::TestId;
 
 pub struct FinishedSuites {
     /// The new suite's name, as the user gave it.
@@ -33,7 +34,15 @@ impl FinishedSuites {
         for (position, run) in runs.into_iter().enumerate() {
             let mut siblings = identities.clone();
             let test = siblings.remove(position);
-            let earlier = counterparts(before, &test, Some(&siblings));
+            let Some(earlier) = counterparts(before, &test, Some(&siblings)) else {
+                missing.retain(|old| TestId::from_file(&old.file).has_other_scripts(&test));
+                tests.push(FinishedRuns::with_counterparts(
+                    Baselines::for_uncertain_test(),
+                    run.clone(),
+                    allowed_change,
+                ));
+                continue;
+            };
             missing.retain(|old| earlier.iter().all(|used| used.path != old.path));
             let why_not_new = why_no_test_is_new(before).filter(|_| earlier.is_empty());
             // As in a history, a new test cannot have regressed. But if the new test failed, the gate fails too.

@@ -122,11 +122,12 @@ impl<'a> TestHistory<'a> {
     }
 }
 
-/// A run belongs to the test whose next run is of the same test, so a script can be edited and renamed in turn.
+/// A run belongs to the test whose next run is of the same test, so a script can be edited and renamed in turn. One
+/// that may be of any test belongs to none.
 pub(super) fn runs_by_test<'a>(builds: &[Build<'a>]) -> Vec<BTreeMap<usize, &'a PastRun>> {
     let mut tests: Vec<BTreeMap<usize, &PastRun>> = Vec::new();
     for (position, build) in builds.iter().enumerate().rev() {
-        for run in &build.runs {
+        for run in build.runs.iter().filter(|run| !run.test.is_uncertain()) {
             let next_run = |test: &BTreeMap<usize, &'a PastRun>| test.values().next().copied();
             let fitting = tests.iter_mut().filter(|test| {
                 !test.contains_key(&position)

@@ -78,6 +78,10 @@ impl From<Vec<Baseline>> for Baselines {
 }
 
 impl Baselines {
+    pub(crate) fn for_uncertain_test() -> Self {
+        Self { ruled_out: vec![Mismatch::UncertainTest], ..Self::default() }
+    }
+
     /// Selects among the runs that the user chose. Runs of other scripts are compared only if there is no other usable
     /// run, and no gate.
     pub fn chosen(mut runs: Vec<Baseline>, new_run: &NewRun) -> Self {
@@ -85,7 +89,9 @@ impl Baselines {
         if is_in_suite || test.number > 1 || runs.iter().any(Baseline::is_further_test) {
             // While a suite runs, a test that has yet to come may be the counterpart of any earlier one.
             let siblings = (!is_in_suite).then_some(&[][..]);
-            let found = counterparts(&runs, test, siblings);
+            let Some(found) = counterparts(&runs, test, siblings) else {
+                return Self::for_uncertain_test();
+            };
             if !found.is_empty() {
                 return found.into();
             }
@@ -124,16 +130,21 @@ pub fn why_no_test_is_new(runs: &[Baseline]) -> Option<GateObstacle> {
 
 /// The earlier runs of this test. If none has its directory and variables, these may have been edited, and the order
 /// decides among the runs that none of its `siblings` has. Those are the other tests of its suite, or None if unknown.
+///
+/// Returns None if it is not certain which test this is.
 pub fn counterparts(
     runs: &[Baseline],
     test: &TestId,
     siblings: Option<&[TestId]>,
-) -> Vec<Baseline> {
+) -> Option<Vec<Baseline>> {
     let mut found = with_identities(runs);
     let mut test = test.clone();
     let mut others = siblings.unwrap_or_default().to_vec();
     let earlier = found.iter_mut().map(|(_run, own)| own);
     identify(earlier.chain(&mut others).chain([&mut test]));
+    if test.is_uncertain() {
+        return None;
+    }
     if siblings.is_some() && !found.iter().any(|(_run, own)| test.is_counterpart(own)) {
         found.retain(|(_run, own)| !others.iter().any(|other| other.is_counterpart(own)));
         test.forget_variant();
@@ -148,7 +159,7 @@ pub fn counterparts(
     test.keep_counterparts(&mut counted, |(_run, own)| own, 1);
     test.keep_counterparts(&mut measured, |(_run, own)| own, 1);
     let both = measured.into_iter().chain(counted);
-    both.map(|(run, _own)| run.clone()).collect()
+    Some(both.map(|(run, _own)| run.clone()).collect())
 }
 
 /// Pairs each run with the ID of its test, the oldest run first.
@@ -342,7 +353,7 @@ mod tests {
                 .map(|run| TestId::from_file(&run.file));
             let mut siblings: Vec<_> = ids.collect();
             let test = siblings.remove(position);
-            let found = counterparts(&suite(10, "ab"), &test, Some(&siblings));
+            let found = counterparts(&suite(10, "ab"), &test, Some(&siblings)).unwrap();
             assert_eq!(found.iter().map(Baseline::name).collect::<String>(), expected, "{today}");
         }
     }

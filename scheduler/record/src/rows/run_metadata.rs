@@ -19,7 +19,7 @@ pub struct RunMetadata {
     pub content: Option<String>,
     /// None if the file does not say it.
     pub order: Option<Order>,
-    /// The earlier tests of its command that had its script, and never started. `order` does not count them.
+    /// The earlier tests of its command that never started its script, and may not have been retried. `order` counts none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vain_attempts: Option<VainAttempts>,
     /// What tells tests of one name apart: three hexadecimal digits for each of the script's last three directories,
@@ -60,7 +60,7 @@ pub struct Order {
 #[serde(default, rename_all = "camelCase")]
 pub struct VainAttempts {
     pub count: usize,
-    /// Whether all of them had that test's `-e`, `--scenario` and environment.
+    /// Whether all of them had that test's command line and environment, and came directly before it.
     pub were_same_call: bool,
 }
 

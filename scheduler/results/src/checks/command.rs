@@ -3,6 +3,7 @@
 use model::AfterK6;
 use program::posing::K6_IS_OUT_OF_REACH;
 use protocol::{RunnerName, exit};
+use record::VainAttempts;
 use serde::{Deserialize, Serialize};
 
 use crate::findings::runner_finding::RunnerFinding;
@@ -29,8 +30,8 @@ pub struct CallId {
     pub script: u64,
     /// The values of `-e` and `--scenario`, with which one script can be several tests.
     pub choices: u64,
-    /// Its variables may choose a test too, or only count the attempts.
-    pub environment: u64,
+    /// Its whole command line and its environment, which may choose a test too, or only count the attempts.
+    pub whole: u64,
 }
 
 /// What a command's verdict needs to know about one of its tests.
@@ -65,9 +66,31 @@ impl JudgedTest {
 
     /// Whether it was to run the script of this call, and never started.
     pub fn is_vain_attempt_at(&self, call: Option<CallId>) -> bool {
-        let calls = self.call.zip(call);
-        !self.has_run && calls.is_some_and(|(own, other)| own.script == other.script)
+        !self.has_run && self.has_script_of(call)
     }
+
+    fn has_script_of(&self, call: Option<CallId>) -> bool {
+        let calls = self.call.zip(call);
+        calls.is_some_and(|(own, other)| own.script == other.script)
+    }
+}
+
+/// The `earlier` tests that never started this call's script, except for those that the very same call has made up for
+/// before any other test of that script. None if there are none.
+pub fn vain_attempts(earlier: &[JudgedTest], call: Option<CallId>) -> Option<VainAttempts> {
+    let mut attempts = Vec::new();
+    let mut has_other_test_run = false;
+    for test in earlier.iter().filter(|test| test.has_script_of(call)) {
+        if !test.has_run {
+            attempts.push(test.call);
+        } else if has_other_test_run || attempts.iter().any(|attempt| *attempt != test.call) {
+            has_other_test_run = true;
+        } else {
+            attempts.clear();
+        }
+    }
+    let were_same_call = !has_other_test_run && attempts.iter().all(|attempt| *attempt == call);
+    (!attempts.is_empty()).then_some(VainAttempts { count: attempts.len(), were_same_call })
 }
 
 /// Tests are identified by their index.
@@ -354,9 +377,9 @@ mod tests {
         let unstarted = |call| JudgedTest { call, ..JudgedTest::new(crash) };
         let passed = |call| JudgedTest { has_run: true, call, ..JudgedTest::new(Passed) };
         let gated = |test| JudgedTest { has_gates: true, has_passed_gates: false, ..test };
-        let a = Some(CallId { script: 1, choices: 1, environment: 1 });
-        let other_test_of_a = Some(CallId { script: 1, choices: 2, environment: 1 });
-        let b = Some(CallId { script: 2, choices: 1, environment: 1 });
+        let a = Some(CallId { script: 1, choices: 1, whole: 1 });
+        let other_test_of_a = Some(CallId { script: 1, choices: 2, whole: 1 });
+        let b = Some(CallId { script: 2, choices: 1, whole: 1 });
         let missing = Failed(ExitReason::Incomplete);
         for (tests, expected) in [
             (vec![unstarted(a), unstarted(a), passed(b), passed(a)], Doubtful),
@@ -372,6 +395,36 @@ mod tests {
         ] {
             let findings = judge_command(CommandEnd::Exited(0), None, &tests);
             assert_eq!(Verdict::for_command(&findings), expected, "{tests:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_very_same_call_is_known_to_repeat_an_attempt() {
+        // Each word has the digits of a script and of a whole call. One with a `!` never started. The last one is new.
+        for (words, expected) in [
+            ("11 11", None),
+            ("21! 11", None),
+            ("11! 11! 21 11", Some((2, true))),
+            ("11! 12", Some((1, false))),
+            ("11! 12! 12", Some((2, false))),
+            ("11! 11 12", None),
+            ("11! 11 12! 12", Some((1, true))),
+            ("11! 12 11", Some((1, false))),
+            ("11! 12 11 13", Some((1, false))),
+        ] {
+            let test = |word: &str| {
+                let digit = |position: usize| u64::from(word.as_bytes()[position]);
+                let call = Some(CallId { script: digit(0), choices: 0, whole: digit(1) });
+                JudgedTest {
+                    has_run: !word.ends_with('!'),
+                    call,
+                    ..JudgedTest::new(Verdict::Passed)
+                }
+            };
+            let tests: Vec<_> = words.split(' ').map(test).collect();
+            let (new, earlier) = tests.split_last().unwrap();
+            let attempts = vain_attempts(earlier, new.call);
+            assert_eq!(attempts.map(|all| (all.count, all.were_same_call)), expected, "{words}");
         }
     }
 

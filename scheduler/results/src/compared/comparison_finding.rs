@@ -115,6 +115,8 @@ pub enum Mismatch {
     NoRuns,
     /// The new run is a test of a suite, and the runs of `--baseline` lack that test.
     NewTest,
+    /// An earlier `k6 run` of its script never started, so the new run may be any of several tests.
+    UncertainTest,
     /// The history has runs of another test, which has this name or these scripts.
     OtherTest(String),
     /// The history has a run of the test with this name, and one `--history-name` would make both the same test.
@@ -175,7 +177,10 @@ impl ComparisonFinding {
             | Self::UnknownUnits(_)
             | Self::FailedItself { .. } => true,
             // A gate must pass without earlier runs, or a history could never begin.
-            Self::NothingCompared { has_gate, .. } | Self::OnlyItself { has_gate } => *has_gate,
+            Self::NothingCompared { mismatches, has_gate } => {
+                *has_gate || mismatches.contains(&Mismatch::UncertainTest)
+            }
+            Self::OnlyItself { has_gate } => *has_gate,
             Self::OtherLoad { has_gate, .. } | Self::OnlyPoorRuns { has_gate, .. } => *has_gate,
             Self::EndedDown { has_gate, .. } | Self::NoSteps { has_gate } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,

@@ -21,9 +21,8 @@ use program::terminal::print_error_line;
 use program::{K6Command, Output, Signals, warn_once};
 use protocol::exit;
 use protocol::parts::resolve;
-use record::VainAttempts;
 use report::{CommandResult, TestOfCommand};
-use results::command::CallId;
+use results::command::{CallId, vain_attempts};
 use results::{ExitReason, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
 
@@ -196,28 +195,20 @@ impl K6Call {
         Some(CallId {
             script: hasher.hash_one(path),
             choices: hasher.hash_one((variables, command.selected_scenarios())),
-            environment: hasher.hash_one(env::vars_os().collect::<BTreeMap<_, _>>()),
+            whole: hasher.hash_one((&self.words, env::vars_os().collect::<BTreeMap<_, _>>())),
         })
     }
 
     /// Tells the test with this number which tests came before it.
     fn add_earlier_tests(&self, options: &mut ResultOptions, number: usize) {
         let has_gates = false;
-        let tests = results_of_tests(self.shared.tests(), has_gates);
+        let mut tests = results_of_tests(self.shared.tests(), has_gates);
+        tests.truncate(number - 1);
         let call = self.id();
-        // Only the earlier runs can show whether this test follows the attempts, or repeats them.
-        let (attempts, others): (Vec<_>, Vec<_>) = tests
-            .iter()
-            .take(number - 1)
-            .partition(|test| test.judged.is_vain_attempt_at(call));
-        options.earlier_tests = others
-            .into_iter()
-            .map(TestOfCommand::earlier_test)
-            .collect();
-        options.vain_attempts = (!attempts.is_empty()).then(|| VainAttempts {
-            count: attempts.len(),
-            were_same_call: attempts.iter().all(|test| test.judged.call == call),
-        });
+        let judged: Vec<_> = tests.iter().map(|test| test.judged).collect();
+        options.vain_attempts = vain_attempts(&judged, call);
+        tests.retain(|test| !test.judged.is_vain_attempt_at(call));
+        options.earlier_tests = tests.iter().map(TestOfCommand::earlier_test).collect();
     }
 
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for

@@ -4,6 +4,9 @@ use program::units::clock_text;
 use protocol::measurements::SETUP;
 use results::{Demand, Mismatch, Obstacle, TargetNote};
 
+const UNCERTAIN_TEST: &str = "a `k6 run` of its script never started, so it is not certain which test this is \
+    (choose each test with -e)";
+
 /// `--min-load was not evaluated: no scenario plans its iterations`
 pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
     let what = match demand {
@@ -52,6 +55,10 @@ pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
 
 /// The same without a gate.
 pub fn unused_history_text(mismatches: &[Mismatch]) -> String {
+    if mismatches == [Mismatch::UncertainTest] {
+        // Either option can have this reason.
+        return format!("nothing was compared, because {UNCERTAIN_TEST}");
+    }
     let option = if mismatches == [Mismatch::NewTest] {
         "--baseline"
     } else {
@@ -66,6 +73,7 @@ pub fn mismatches_text(mismatches: &[Mismatch]) -> String {
         let difference = match mismatch {
             Mismatch::NoRuns => return "there is no earlier run yet".to_owned(),
             Mismatch::NewTest => return "this test is new".to_owned(),
+            Mismatch::UncertainTest => return UNCERTAIN_TEST.to_owned(),
             Mismatch::OtherTest(name) => &format!("are of other tests, such as {name}"),
             Mismatch::OtherName(name) => &format!(
                 "are of other tests, such as {name} (if only the name changes, give each run the same --history-name)"
