@@ -246,11 +246,18 @@ fn mistake(shown: &Shown, must_pass: bool) -> Option<&'static str> {
         Some("JUnit")
     } else if json.exit_code != Some(*exit_code) || (must_pass && !json.problems.is_empty()) {
         Some("summary.json")
-    } else if !must_pass && !last_line.contains(cause) {
+    } else if !must_pass && !last_line.contains(without_advice(cause)) {
         Some("the cause in the last line")
     } else {
         None
     }
+}
+
+/// A full line leaves its last sentences to the lines above it.
+fn without_advice(cause: &str) -> &str {
+    cause
+        .split_once(". ")
+        .map_or(cause, |(first, _advice)| first)
 }
 
 #[test]

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::TargetParts;
 use crate::document::key_metrics::{KeyMetric, key_metrics};
 use crate::wording::judging::finding_lists::{complete_problems, notes};
-use crate::wording::judging::verdict::verdict;
+use crate::wording::judging::verdict::fitted_verdict;
 use crate::wording::load::event_lines::event_sentence;
 
 /// Without an observed target.
@@ -21,9 +21,13 @@ pub fn render(summary: &Summary) -> Value {
 
 pub fn summary_file(summary: &Summary, target: &TargetParts) -> SummaryFile {
     let mut file = summary.file_without_words();
-    file.tminus.verdict = verdict(summary);
+    let verdict = fitted_verdict(summary);
+    file.tminus.verdict = verdict.text;
     file.tminus.problems = complete_problems(summary, |_| true);
     file.tminus.notes = notes(summary);
+    file.tminus
+        .notes
+        .extend(verdict.above.into_iter().map(|line| line.text));
     let run = &mut file.tminus.run;
     for KeyMetric { name, text, .. } in key_metrics(summary) {
         run.figures.insert(name.to_owned(), text);

@@ -38,6 +38,7 @@ pub use document::{TargetParts, run_document};
 pub use html::{HTML_REPORT_FILE, PAGE_RELOAD_INTERVAL};
 pub use stage_result::StageResult;
 pub use wording::common::phrases::share_text;
+pub use wording::common::test_names::TestNames;
 pub use wording::common::{marks, request_names};
 pub use wording::comparing::left_out_text;
 pub use wording::judging::finding_lists;

@@ -16,10 +16,11 @@ use screen::{Line, Tone, Window, sentence};
 use crate::document::run_document::without_sections;
 use crate::document::sections::{LogForm, sections};
 use crate::document::{
-    Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, TargetParts, VerdictKind,
+    Document, EVENTS_TITLE, MarkedLine, TARGET_TITLE, Table, Target, TargetParts, VerdictKind,
 };
 use crate::wording::common::marks::{mark_prefix, tone_of_mark};
 use crate::wording::common::phrases::shown_count;
+use crate::wording::judging::verdict::fitted_verdict;
 use crate::wording::load::counted_text::counted_sentences;
 use crate::wording::runners::health_text::health_lines;
 use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
@@ -81,7 +82,7 @@ pub fn render(
     ResultText {
         measurements,
         outcome: outcome(&document, window),
-        verdict: verdict_of_stage(summary, &document, window),
+        verdict: verdict_lines(document.verdict_kind, &fitted_verdict(summary).with_label, window),
     }
 }
 
@@ -240,12 +241,9 @@ fn outcome(document: &Document, window: Window) -> Vec<Line> {
     lines
 }
 
-fn verdict_of_stage(summary: &Summary, document: &Document, window: Window) -> Vec<Line> {
-    let mut verdict = document.verdict.clone();
-    if summary.kind != model::StageKind::Main {
-        verdict = format!("{}: {verdict}", summary.stage_label);
-    }
-    verdict_lines(document.verdict_kind, &verdict, window)
+pub fn marked_lines(lines: &[MarkedLine], window: Window) -> Vec<Line> {
+    let wrapped = |line: &MarkedLine| marked_sentence(line.mark, &line.text, window);
+    lines.iter().flat_map(wrapped).collect()
 }
 
 pub fn marked_sentence(mark: &str, text: &str, window: Window) -> Vec<Line> {

@@ -3,6 +3,7 @@
 use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 use record::{FailureAllowance, MeasuredByRunner, RunnerRow, Threshold, ThresholdVerdict};
+use report::TestNames;
 use results::{
     EventKind, Finding, MeasuredStage, RunnerFinding, Summary, TargetActivity, idle_scenarios,
     is_about_target,
@@ -299,11 +300,12 @@ fn served(scenario: &Scenario, has_requests: bool) -> f64 {
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
 /// threshold or whose script marked the test as failed. `None` if there are neither.
 fn failed_test(measured: &MeasuredStage, findings: &[Finding]) -> Option<TrialFailure> {
+    let names = TestNames::new(measured.thresholds.iter().map(|row| &*row.metric));
     let failed: Vec<_> = measured
         .thresholds
         .iter()
         .filter(|threshold| threshold.has_failed() && !needs_full_load(measured, threshold))
-        .map(Threshold::name)
+        .map(|threshold| names.threshold(&threshold.name()))
         .collect();
     if !failed.is_empty() {
         return Some(TrialFailure::Thresholds(failed));

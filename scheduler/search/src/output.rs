@@ -13,12 +13,13 @@ use program::Output;
 use record::summary_file::SummaryFile;
 use report::document::Document;
 use report::junit::junit_file::Suite;
+use report::wording::common::last_line::{Clause, Joint, Rank};
 use report::{Deliverable, Pages, Printed, TestOfCommand, ruled_out_text};
 use results::{Mismatch, Verdict};
 use screen::{Line, Stream};
 
 use crate::Search;
-use answer_text::answer_text;
+use answer_text::{answer_text, whole_answer};
 
 /// During the search, its files contain what is known so far.
 impl Deliverable for Search {
@@ -52,7 +53,7 @@ impl Deliverable for Search {
             Printed::json(self.json())
         } else if self.trials.is_empty() {
             // The first trial was interrupted or failed to run, so there is no table to finish.
-            Printed::Remark(format!("error: {}", answer_text(self)))
+            Printed::Remark(format!("error: {}", whole_answer(self).whole_text()))
         } else {
             Printed::Lines(stream, search_table::last_lines(self, stream.window()))
         });
@@ -84,6 +85,8 @@ pub fn for_command(
     let mut test = TestOfCommand::from_result(number, script, has_gates, search);
     test.judged.has_run = search.metadata().is_some();
     test.judged.lacks_baseline = mismatches.contains(&Mismatch::NewTest);
-    test.warnings = (!mismatches.is_empty()).then(|| ruled_out_text(mismatches));
+    if !mismatches.is_empty() {
+        test.warnings = vec![Clause::new(Joint::But, Rank::High, ruled_out_text(mismatches))];
+    }
     test
 }

@@ -441,7 +441,9 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
     ] {
         reader.deploy(job);
         let output = reader.start(&format!("--wait {options}")).ends_with(64);
-        assert_eq!(output.matches(says).count(), 1, "{output}");
+        // If the last line has no room for the pods' nodes, the line above it says the same with them.
+        let (above, _last_line) = output.trim_end().rsplit_once('\n').unwrap_or_default();
+        assert!(output.contains(says) && above.matches(says).count() <= 1, "{output}");
     }
     let retry = reader.start("--wait").ends_with(76);
     assert!(retry.contains("kubectl delete job mistakes"), "{retry}");

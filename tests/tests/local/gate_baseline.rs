@@ -10,6 +10,7 @@ test_in_both_modes!(a_gain_that_has_lasted_cannot_be_undone);
 test_in_both_modes!(an_outage_is_not_accepted);
 test_in_both_modes!(a_missed_threshold_is_named_before_the_gate);
 test_in_both_modes!(a_slower_scenario_is_named_once);
+test_in_both_modes!(the_last_line_of_a_broken_pack_is_short_and_the_rest_is_above);
 test_in_both_modes!(one_cold_build_does_not_blind_the_gate_of_a_small_test);
 test_in_both_modes!(a_threshold_that_the_command_ignores_leaves_the_gate_on);
 
@@ -97,10 +98,10 @@ fn a_missed_threshold_is_named_before_the_gate(mode: Mode) {
     let pipeline = Pipeline::new(mode);
     pipeline.store(QUICK, &[1, 2, 3]);
     let output = pipeline.build(&format!("{GATE} WAIT=900"), 99);
-    let (threshold, _gate) = last_line(&output)
-        .split_once("is worse than before")
-        .unwrap();
+    let threshold = last_line(&output).split("; ").next().unwrap();
     assert!(threshold.contains("<800") || threshold.contains("thresholds on"), "{output}");
+    // A lack of CPU can take its room in the last line.
+    assert!(output.contains("is worse than before"), "{output}");
     let page = pipeline.read("history/history.html");
     assert!(page.contains(">last build failed<"), "{page}");
 }
@@ -141,7 +142,10 @@ fn a_threshold_that_the_command_ignores_leaves_the_gate_on(mode: Mode) {
     build(&format!("{slower} --accept"), "false", 1);
     build(slower, "true", 99);
     let accepted = build(&format!("{slower} --accept"), "true", 0);
-    assert!(last_line(&accepted).contains("--accept makes the new normal"), "{accepted}");
+    assert!(
+        last_line(&accepted).contains("--accept makes this the new normal"),
+        "{accepted}"
+    );
     build(slower, "true", 0);
     build(slowest, "true", 99);
     let page = pipeline.read("history/history.html");
@@ -189,11 +193,49 @@ fn a_slower_scenario_is_named_once(mode: Mode) {
     assert!(table.contains("{scenario:pay} med") && !table.contains("till"), "{output}");
     let line = last_line(&output);
     assert!(
-        line.contains("{scenario:pay}") && !line.contains("iteration_duration"),
+        line.contains("pay's ") && !line.contains('{') && !line.contains("iteration_duration"),
         "{output}"
     );
     let page = pipeline.read("history/history.html");
     assert!(page.contains("median of http_req_duration{scenario:pay}"), "{page}");
     assert!(!page.contains("median of GET till"), "{page}");
     assert!(pipeline.read("out/junit.xml").contains("till"));
+}
+
+/// Each scenario records its own time as that of a request.
+const BROKEN_PACK: &str = "import {check} from 'k6';
+    import {Trend} from 'k6/metrics';
+    const time = new Trend('http_req_duration', true);
+    const names = ['browse', 'pay', 'search'];
+    export const options = {
+        scenarios: Object.fromEntries(names.map((name) => [name, {executor: 'per-vu-iterations', vus: 4}])),
+        thresholds: Object.fromEntries([...names, 'renamed'].map((name) => [`http_req_duration{scenario:${name}}`, ['p(95)<800']])),
+    };
+    export default () => {
+        for (let sample = 0; sample < 100; sample++) time.add(Number(__ENV.WAIT));
+        check(0, {'the order is paid': () => !__ENV.DOWN});
+        if (__ENV.DOWN) throw Error('down');
+    };";
+
+fn the_last_line_of_a_broken_pack_is_short_and_the_rest_is_above(mode: Mode) {
+    let pipeline = Pipeline::new(mode);
+    let directory = pipeline.local.directory.path();
+    fs::write(directory.join("test.js"), BROKEN_PACK).unwrap();
+    fs::write(directory.join("nightly.sh"), "k6 run test.js; k6 run test.js").unwrap();
+    pipeline.store(QUICK, &[1, 2, 3]);
+    let broken = mode.with(&format!("--history history {GATE} WAIT=900 DOWN=1"));
+    // The command has a history of its own.
+    for (test, of_gate) in
+        [("test.js", "is worse than before"), ("-- sh nightly.sh", "judged nothing")]
+    {
+        let mut tminus = pipeline.local.start(&[], &format!("{broken} {test}"));
+        tminus.ends_with(99);
+        let output = tminus.exact_output();
+        let line = last_line(&output);
+        assert!(line.chars().count() <= 200 && !line.contains('{'), "{output}");
+        assert!(line.contains("browse, pay, search"), "{output}");
+        for finding in [of_gate, "threw an exception", "renamed has no samples"] {
+            assert!(output.contains(finding), "{finding}: {output}");
+        }
+    }
 }

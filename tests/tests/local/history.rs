@@ -45,7 +45,7 @@ fn earlier_runs_are_kept_and_compared() {
     assert_eq!(first["tminus"]["baseline"], Value::Array(Vec::new()));
     let verdict = first["tminus"]["verdict"].as_str().unwrap();
     assert!(
-        verdict.starts_with("passed, but") && verdict.contains("compared nothing"),
+        verdict.starts_with("passed, but") && verdict.contains("judged nothing"),
         "{verdict}"
     );
     assert!(verdict.contains("the earlier runs are of other tests"), "{verdict}");

@@ -80,8 +80,8 @@ fn a_second_build_fails_only_for_a_loss_of_over_30_percent(mode: Mode) {
             .unwrap();
         assert!(median["meaning"] == "worse" && median["fails"] == fails, "{log}");
         if fails {
-            let last_line = log.lines().last().unwrap();
-            assert_eq!((code, last_line.contains("--accept")), (99, names_accept), "{log}");
+            // A lack of CPU can take its room in the last line.
+            assert_eq!((code, log.contains("use --accept")), (99, names_accept), "{log}");
         }
     }
 }

@@ -46,8 +46,11 @@ fn with_start_only_the_last_line_says_if_the_sum_reaches_a_lower_limit() {
             .start(&[], &format!("--start-only --runners 2 {options}"))
             .ends_with(99);
         let last_line = output.lines().last().unwrap();
-        for text in ["holds for the sum of the runners", "write the limit for one runner"] {
-            assert_eq!(last_line.contains(text), is_reached, "{options}: {output}");
+        for (place, text) in [
+            (last_line, "holds for the sum of the runners"),
+            (&output, "write the limit for one runner"),
+        ] {
+            assert_eq!(place.contains(text), is_reached, "{options}: {output}");
         }
     }
 }

@@ -81,7 +81,7 @@ fn a_run_is_compared_with_earlier_ones_of_its_mode_and_can_fail_a_gate() {
     let log = run(&local, "measured", "--history history --baseline-fail 10%");
     assert!(
         log.contains(
-            "compared nothing, because the earlier runs differ from this one in --start-only"
+            "judged nothing, because the earlier runs differ from this one in --start-only"
         ),
         "{log}"
     );

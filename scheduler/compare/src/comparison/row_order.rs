@@ -49,7 +49,8 @@ fn weight(row: &Difference, requests: &[Difference]) -> f64 {
 #[cfg(test)]
 mod tests {
     use record::RunRecord;
-    use report::wording::comparing::{conclusion_text, failed_gate_text};
+    use report::TestNames;
+    use report::wording::comparing::{conclusion_line, failed_gate_text};
     use results::fixtures;
     use serde_json::{Value, json};
 
@@ -75,8 +76,10 @@ mod tests {
     fn last_line(now: &RunRecord, gate: Option<f64>) -> String {
         let before = pack(times(60, 100.0), times(60, 100.0), 1000.0);
         let comparison = compare(now, &vec![Baseline::chosen("old", before)].into(), gate);
-        failed_gate_text(&comparison.differences)
-            .unwrap_or_else(|| conclusion_text(&comparison.conclusion.unwrap()))
+        let names = TestNames::default();
+        failed_gate_text(&comparison.differences, &names).unwrap_or_else(|| {
+            conclusion_line(&comparison.conclusion.unwrap(), &names).whole_text()
+        })
     }
 
     #[test]
@@ -85,7 +88,7 @@ mod tests {
             [(times(60, 400.0), true), (times(59, 400.0), false), (times(60, 399.0), false)]
         {
             let line = last_line(&pack(times(60, 400.0), request, 1000.0), Some(0.1));
-            assert!(line.starts_with(&format!("med of {PAY} is worse")), "{line}");
+            assert!(line.starts_with("pay's median is worse"), "{line}");
             assert_eq!(line.contains("more value"), !is_one_value, "{line}");
         }
     }
@@ -95,7 +98,7 @@ mod tests {
         let now = pack(times(60, 400.0), times(60, 400.0), 9000.0);
         for gate in [Some(0.1), None] {
             let line = last_line(&now, gate);
-            assert!(line.contains(PAY) && !line.contains("iteration_duration"), "{line}");
+            assert!(line.contains("pay's") && !line.contains("iteration_duration"), "{line}");
         }
         let only_iterations = pack(times(60, 100.0), times(60, 100.0), 9000.0);
         assert!(last_line(&only_iterations, Some(0.1)).contains("iteration_duration"));

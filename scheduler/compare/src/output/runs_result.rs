@@ -17,14 +17,15 @@ use report::document::tables::differences_table;
 use report::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 use report::junit::{by_name, difference_case, name_earlier_runs};
-use report::text::{marked_sentence, table_section};
+use report::text::{marked_lines, table_section};
+use report::wording::common::last_line::{Clause, Joint, LastLine, Rank};
 use report::wording::common::marks::{FAILED, NOTE, PASSED};
 use report::wording::common::values::{date_text, quantity_text};
 use report::wording::comparing::{
-    comparison_line, comparison_warning, conclusion_text, failed_gate_text, reservations_text,
+    comparison_line, comparison_warning, conclusion_line, failed_gate_text, reservations,
 };
-use report::{Deliverable, Pages, Printed};
-use results::{Comparison, ComparisonFinding, Conclusion, GateExcuse, Severity, Topic, Verdict};
+use report::{Deliverable, Pages, Printed, TestNames};
+use results::{ComparisonFinding, Conclusion, GateExcuse, Severity, Topic, Verdict};
 use screen::Need::{Spare, Usual};
 use screen::{LongNames, Stream, Window};
 
@@ -49,12 +50,11 @@ impl Deliverable for FinishedRuns {
         let mut parts = vec![Part::Charts(first_charts)];
         parts.extend(tables(self).map(Part::Table));
         parts.push(Part::Charts(other_charts));
-        let notes = self.notes().into_iter();
         Document {
             name: title(self),
             verdict: verdict(self),
             verdict_kind: verdict_kind(self),
-            lines: notes.map(|text| MarkedLine { mark: NOTE, text }).collect(),
+            lines: lines_above_verdict(self),
             parts,
             ..Document::default()
         }
@@ -77,9 +77,10 @@ impl Deliverable for FinishedRuns {
         let stream = Stream::Output;
         let mut log = vec![Printed::Lines(stream, table_lines(self, stream.window()))];
         log.extend(pages.paths());
-        for text in self.notes() {
-            log.push(Printed::Lines(stream, marked_sentence(NOTE, &text, stream.window())));
-        }
+        log.push(Printed::Lines(
+            stream,
+            marked_lines(&lines_above_verdict(self), stream.window()),
+        ));
         log.push(Printed::verdict(stream, verdict_kind(self), &verdict(self)));
         log
     }
@@ -109,7 +110,10 @@ impl FinishedRuns {
             verdict: verdict(self),
             amber: verdict_kind(self) == VerdictKind::Doubtful,
             problems: problems(self),
-            notes: self.notes(),
+            notes: lines_above_verdict(self)
+                .into_iter()
+                .map(|line| line.text)
+                .collect(),
             change: change(self),
             baseline: Some(Differences::OfRun(rows.collect())),
             baseline_runs: Some(self.comparison.earlier_runs.clone()),
@@ -210,7 +214,25 @@ fn problems(runs: &FinishedRuns) -> Vec<String> {
 fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
     let findings = runs.comparison.findings.iter();
     let wanted = findings.filter(|finding| is_wanted(finding.severity()));
-    wanted.filter_map(comparison_line).collect()
+    let names = test_names(runs);
+    wanted
+        .filter_map(|finding| comparison_line(finding, &names))
+        .collect()
+}
+
+fn test_names(runs: &FinishedRuns) -> TestNames {
+    TestNames::new(runs.comparison.differences.iter().map(|row| &*row.metric))
+}
+
+/// What has no room in the verdict, and the notes.
+pub(super) fn lines_above_verdict(runs: &FinishedRuns) -> Vec<MarkedLine> {
+    let mut lines = whole_verdict(runs).fitted().above;
+    lines.extend(
+        runs.notes()
+            .into_iter()
+            .map(|text| MarkedLine { mark: NOTE, text }),
+    );
+    lines
 }
 
 /// A broken run is never green. Without a gate nothing fails, but a loss or a doubt is amber.
@@ -235,43 +257,60 @@ pub(super) fn change(runs: &FinishedRuns) -> Option<OverallChange> {
     Some(runs.comparison.conclusion.as_ref()?.change)
 }
 
-/// The conclusion, after what `--baseline-fail` says.
 pub(super) fn verdict(runs: &FinishedRuns) -> String {
-    let conclusion = runs.comparison.conclusion.as_ref();
-    let Some(allowed_change) = runs.allowed_change else {
-        return conclusion.map_or_else(|| "nothing was compared".to_owned(), conclusion_text);
-    };
-    let mut parts = vec![gate_text(runs, allowed_change)];
-    if runs.verdict().has_failed() {
-        parts.extend(conclusion.and_then(reservations_text));
-    } else {
-        parts.extend(conclusion.map(conclusion_text));
-    }
-    parts.join("; ")
+    whole_verdict(runs).fitted().text
 }
 
-fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
-    let Comparison { differences, findings, .. } = &runs.comparison;
-    let warnings: Vec<_> = findings.iter().filter_map(warning_text).collect();
-    match runs.verdict() {
-        Verdict::Passed | Verdict::Doubtful if warnings.is_empty() => {
-            format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
-        }
-        Verdict::Passed | Verdict::Doubtful => format!("passed, but {}", warnings.join(", and ")),
-        Verdict::Failed(reason) => {
-            let mut reasons: Vec<_> = failed_gate_text(differences).into_iter().collect();
-            reasons.extend(problems(runs));
-            format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
-        }
+/// The conclusion, after what `--baseline-fail` says.
+fn whole_verdict(runs: &FinishedRuns) -> LastLine {
+    let names = test_names(runs);
+    let conclusion = runs.comparison.conclusion.as_ref();
+    let in_words = conclusion.map(|found| conclusion_line(found, &names));
+    let Some(allowed_change) = runs.allowed_change else {
+        return in_words.unwrap_or_else(|| LastLine::new("nothing was compared"));
+    };
+    if !runs.verdict().has_failed() {
+        let mut line = passed_gate(runs, allowed_change, &names);
+        line.add(in_words.into_iter().flat_map(LastLine::into_clauses));
+        return line;
     }
+    let mut line = LastLine::new(format!("failed with exit code {}", runs.verdict().exit_code()));
+    let of_gate = failed_gate_text(&runs.comparison.differences, &names);
+    line.add_reasons(
+        of_gate
+            .into_iter()
+            .chain(problems(runs))
+            .map(Clause::failure),
+    );
+    line.add(
+        conclusion
+            .into_iter()
+            .flat_map(|found| reservations(found, Joint::Warning)),
+    );
+    line
+}
+
+fn passed_gate(runs: &FinishedRuns, allowed_change: f64, names: &TestNames) -> LastLine {
+    let findings = runs.comparison.findings.iter();
+    let warnings: Vec<_> = findings
+        .filter_map(|finding| warning_text(finding, names))
+        .map(|text| Clause::new(Joint::But, Rank::High, text))
+        .collect();
+    if warnings.is_empty() {
+        let percent = number_text(100.0 * allowed_change);
+        return LastLine::new(format!("passed --baseline-fail {percent}%"));
+    }
+    let mut line = LastLine::new("passed");
+    line.add_reasons(warnings);
+    line
 }
 
 /// The conclusion names a loss anyway, so this says only why it passes.
-fn warning_text(finding: &ComparisonFinding) -> Option<String> {
+fn warning_text(finding: &ComparisonFinding, names: &TestNames) -> Option<String> {
     match finding {
         ComparisonFinding::Loss(loss) => (loss.excuse == Some(GateExcuse::NotJudged))
             .then(|| "with a loss that --baseline-fail does not judge".to_owned()),
-        _ => comparison_warning(finding),
+        _ => comparison_warning(finding, names),
     }
 }
 

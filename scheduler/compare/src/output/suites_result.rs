@@ -8,7 +8,8 @@ use record::summary_file::{ComparedPaths, FileKind, OverallChange, SummaryFile, 
 use report::document::{Document, MarkedLine, Part, Table, VerdictKind};
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 use report::marks::NOTE;
-use report::text::marked_sentence;
+use report::text::marked_lines;
+use report::wording::common::last_line::LastLine;
 use report::{Deliverable, Pages, Printed, subdirectory};
 use results::Verdict;
 use screen::Stream;
@@ -78,12 +79,7 @@ impl Deliverable for FinishedSuites {
             log.push(Printed::json(self.json()));
             return log;
         }
-        for line in lines(self) {
-            log.push(Printed::Lines(
-                stream,
-                marked_sentence(line.mark, &line.text, stream.window()),
-            ));
-        }
+        log.push(Printed::Lines(stream, marked_lines(&lines(self), stream.window())));
         log.push(Printed::verdict(stream, verdict_kind(self), &verdict(self)));
         log
     }
@@ -116,8 +112,8 @@ fn lines(suites: &FinishedSuites) -> Vec<MarkedLine> {
                     .unwrap_or("no earlier run can be compared with it"),
             );
         }
-        for note in test.notes() {
-            add(NOTE, &note);
+        for line in runs_result::lines_above_verdict(test) {
+            add(line.mark, &line.text);
         }
     }
     for run in &suites.missing {
@@ -154,10 +150,12 @@ fn verdict(suites: &FinishedSuites) -> String {
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
     let changes = format!("{}: {}", counted(suites.tests.len(), "test"), parts.join(", "));
-    match suites.verdict().exit_code() {
+    let text = match suites.verdict().exit_code() {
         0 => changes,
         code => format!("failed with exit code {code}: {changes}; {}", cause_of_failure(suites)),
-    }
+    };
+    // Only a script's name can make it too long, and that test's own line has the whole name.
+    LastLine::new(text).fitted().text
 }
 
 fn cause_of_failure(suites: &FinishedSuites) -> String {

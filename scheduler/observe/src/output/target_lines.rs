@@ -9,6 +9,7 @@ use results::{
 
 use report::document::TimedChange;
 use report::wording::common::phrases::shown_count;
+use report::wording::common::test_names::TestNames;
 use report::wording::common::values::{cpu_text, memory_text, short_number_text};
 use report::wording::load::threshold_limits::{self, exceeded_text};
 
@@ -237,11 +238,12 @@ fn limit_change(
 /// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<TimedChange> {
     let measured = summary.measured()?;
+    let names = TestNames::for_stage(summary);
     let misses = measured.thresholds.iter().filter_map(|threshold| {
         let start = threshold_limits::misses(threshold, summary, measured)
             .first()?
             .start;
-        let text = format!("{} at {}", exceeded_text(threshold), clock_text(start));
+        let text = format!("{} at {}", exceeded_text(threshold, &names), clock_text(start));
         Some(plain_change(start, text))
     });
     misses.min_by_key(|miss| miss.second)

@@ -17,6 +17,7 @@ use serde_json::Map;
 use super::test_list::{Verdicts, build_of, date_and_build, list_of_tests};
 use crate::document::{Document, Part};
 use crate::junit::junit_file::{Case, CaseStatus, Suite};
+use crate::wording::common::last_line::{Clause, FittedLine, Joint, LastLine, Rank};
 use crate::wording::judging::findings::ALREADY_DELIVERED;
 use crate::wording::runners::runner_text::runner_lines;
 use crate::{Deliverable, Pages, Printed, TestOfCommand, markdown, subdirectory, text};
@@ -96,14 +97,20 @@ impl CommandResult {
             log.push(Printed::Lines(stream, text::table_section(&table, stream.window())));
             log.push(Printed::Lines(stream, vec![Line::default()]));
         }
+        if self.is_told_by_only_test() {
+            // Its own result, which is above, has all that may have no room here.
+            let test = &self.tests[0];
+            let line = test.whole_verdict.fitted_after(&test.heading());
+            log.push(Printed::verdict(stream, test.judged.verdict, &line.with_label));
+            return log;
+        }
         for test in &self.tests {
             let line = format!("{}: {}", test.heading(), test.sentence);
             log.push(Printed::verdict(stream, test.judged.verdict, &line));
         }
-        if !self.is_told_by_only_test() {
-            let line = format!("{}: {}", self.name, self.sentence());
-            log.push(Printed::verdict(stream, self.verdict(), &line));
-        }
+        let line = self.fitted_verdict();
+        log.push(Printed::Lines(stream, text::marked_lines(&line.above, stream.window())));
+        log.push(Printed::verdict(stream, self.verdict(), &line.with_label));
         log
     }
 
@@ -129,43 +136,54 @@ impl CommandResult {
     }
 
     fn sentence(&self) -> String {
+        self.fitted_verdict().text
+    }
+
+    fn fitted_verdict(&self) -> FittedLine {
+        self.whole_verdict().fitted_after(&self.name)
+    }
+
+    fn whole_verdict(&self) -> LastLine {
         if self.is_unfinished() {
-            return self.unfinished_text();
+            return self.unfinished_verdict();
         }
         let verdict = self.verdict();
         let about_runners = self.findings.iter().filter_map(|finding| match finding {
             CommandFinding::Runner(runner, finding) => Some((runner, finding)),
             _ => None,
         });
-        let lines = runner_lines(about_runners, &[], Some(verdict.exit_code()));
-        if verdict.has_failed() {
-            let about_tests = [self.missing_tests_text(), self.failure_text()];
-            let reasons: Vec<_> = about_tests.into_iter().flatten().chain(lines).collect();
-            return format!(
-                "failed with exit code {}: {}",
-                verdict.exit_code(),
-                reasons.join("; ")
-            );
+        let of_runners = runner_lines(about_runners, &[], Some(verdict.exit_code())).into_iter();
+        if !verdict.has_failed() {
+            let mut line = self.passed_verdict();
+            line.add_reasons(of_runners.map(|text| Clause::remark(Rank::High, text)));
+            return line;
         }
-        [vec![self.passed_text()], lines].concat().join("; ")
+        let mut line = LastLine::new(format!("failed with exit code {}", verdict.exit_code()));
+        line.add_reasons(self.missing_tests_text().map(Clause::failure));
+        line.add_reasons(
+            self.failures()
+                .into_iter()
+                .chain(of_runners.map(Clause::failure)),
+        );
+        line
     }
 
-    fn unfinished_text(&self) -> String {
-        let mut sentence = "unfinished: tminus is still running, or was killed".to_owned();
+    fn unfinished_verdict(&self) -> LastLine {
+        let mut text = "tminus is still running, or was killed".to_owned();
         if !self.tests.is_empty() {
-            sentence += &format!(" after {}", counted(self.tests.len(), "test"));
+            text += &format!(" after {}", counted(self.tests.len(), "test"));
         }
-        if let Some(failure) = self.first_failure_text() {
-            sentence += &format!("; {failure}");
-        }
-        sentence
+        let mut line = LastLine::new("unfinished");
+        line.add_reasons([Clause::failure(text)]);
+        line.add_reasons(self.blame_first_failed_test());
+        line
     }
 
-    fn passed_text(&self) -> String {
-        let mut sentence = match self.failed_tests_text() {
+    fn passed_verdict(&self) -> LastLine {
+        let mut line = LastLine::new(match self.failed_tests_text() {
             Some(failed) => format!("passed, because the command ignored that {failed}"),
             None => format!("passed: {}", counted(self.tests.len(), "test")),
-        };
+        });
         let doubtful: Vec<_> = self
             .findings
             .iter()
@@ -180,129 +198,113 @@ impl CommandResult {
         // Name an accepted test, or else one whose warnings can be put into the sentence, if there is one.
         if let Some(first) = doubtful
             .iter()
-            .min_by_key(|test| (!test.is_accepted, test.warnings.is_none()))
+            .min_by_key(|test| (!test.is_accepted, test.warnings.is_empty()))
         {
-            sentence += &match &first.warnings {
-                Some(warnings) => format!(", but in {}, {warnings}", first.heading()),
-                None => format!(", but {} has warnings", first.heading()),
-            };
+            line.add_reasons(warnings_of_test(first));
         }
         if doubtful.len() > 1 {
-            sentence += &format!(" ({} with warnings)", counted(doubtful.len() - 1, "more test"));
+            let others = format!("{} with warnings", counted(doubtful.len() - 1, "more test"));
+            line.add([Clause::remark(Rank::High, others).listed()]);
         }
         if self.findings.contains(&CommandFinding::SeveralAtLimit) {
-            sentence +=
-                "; --pass-at-limit excused several tests, so check that each is a stress test";
+            let doubt =
+                "--pass-at-limit excused several tests, so check that each is a stress test";
+            line.add([Clause::remark(Rank::High, doubt)]);
         }
         for test in &self.tests {
             if let Some(held) = &test.held_load {
-                sentence += &format!("; in {}, {held}", test.heading());
+                let text = format!("in {}, {held}", test.heading());
+                line.add([Clause::remark(Rank::Low, text).listed()]);
             }
         }
-        sentence
+        line
     }
 
-    /// Why the command failed. None if the findings about runners say that.
-    fn failure_text(&self) -> Option<String> {
+    /// Why the command failed. Empty if the findings about runners say that.
+    fn failures(&self) -> Vec<Clause> {
         let failure = Severity::Failure(self.verdict().reason());
-        let deciding = self
-            .findings
-            .iter()
-            .find(|finding| finding.severity() == failure)?;
-        Some(match deciding {
-            CommandFinding::CannotRun { error, .. } | CommandFinding::NotSaved(error) => {
-                error.clone()
-            }
-            CommandFinding::Stopped(signal) => format!("stopped by {signal}"),
-            CommandFinding::NoTest => format!(
+        let mut findings = self.findings.iter();
+        let Some(deciding) = findings.find(|finding| finding.severity() == failure) else {
+            return Vec::new();
+        };
+        let own = |text: &str| vec![Clause::failure(text)];
+        let ignored = |test: usize, what: &str| {
+            format!("the command exited with 0, but {} {what}", self.tests[test].heading())
+        };
+        match deciding {
+            CommandFinding::CannotRun { error, .. } | CommandFinding::NotSaved(error) => own(error),
+            CommandFinding::Stopped(signal) => own(&format!("stopped by {signal}")),
+            CommandFinding::NoTest => own(&format!(
                 "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}. {UNSEEN_LOAD}"
-            ),
-            CommandFinding::RefusedK6 { reason, .. } => reason.clone(),
-            CommandFinding::RefusedTest { test } => format!(
-                "the command exited with 0, but tminus refused {}: {}",
-                self.tests[*test].heading(),
-                self.tests[*test].cause()
-            ),
-            CommandFinding::IgnoredMissingTest { test } => format!(
-                "the command exited with 0, but {} did not run: {}",
-                self.tests[*test].heading(),
-                self.tests[*test].cause()
-            ),
-            CommandFinding::FailedBeforeTest(_) => {
-                "the command failed before its first test".to_owned()
-            }
-            CommandFinding::OnlyNewTests => {
-                "--baseline-fail compared nothing, because --baseline has none of these tests"
-                    .to_owned()
-            }
-            CommandFinding::MissingTests { .. } => self.first_failure_text()?,
-            CommandFinding::Failed(code) => self.exit_code_text(*code),
-            CommandFinding::IgnoredGate { test, .. } => {
+            )),
+            CommandFinding::RefusedK6 { reason, .. } => own(reason),
+            CommandFinding::RefusedTest { test } => {
                 let test = &self.tests[*test];
-                let failure = match test.stop() {
-                    Some(stop) => format!("was {stop}"),
-                    None => format!(
-                        "did not pass the checks that were given to tminus: {}",
-                        test.cause()
-                    ),
-                };
-                format!("the command exited with 0, but {} {failure}", test.heading())
+                test.blame(format!(
+                    "the command exited with 0, but tminus refused {}",
+                    test.heading()
+                ))
             }
-            CommandFinding::FailedTest { test, .. } => {
-                self.failure_of_test_text(&self.tests[*test])?
+            CommandFinding::IgnoredMissingTest { test } => {
+                self.tests[*test].blame(ignored(*test, "did not run"))
             }
-            CommandFinding::Unfinished => self.unfinished_text(),
-            CommandFinding::AlreadyDelivered => ALREADY_DELIVERED.to_owned(),
-            CommandFinding::CutOff => format!(
+            CommandFinding::IgnoredGate { test, .. } => {
+                self.tests[*test].blame_gates(ignored(*test, "did not pass tminus' checks"))
+            }
+            CommandFinding::FailedBeforeTest(_) => own("the command failed before its first test"),
+            CommandFinding::OnlyNewTests => {
+                own("--baseline-fail judged nothing, because --baseline has none of these tests")
+            }
+            CommandFinding::MissingTests { .. } => self.blame_first_failed_test(),
+            CommandFinding::Failed(code) => self.blame_for_exit_code(*code),
+            CommandFinding::FailedTest { test, .. } => self.blame_test("", &self.tests[*test]),
+            CommandFinding::AlreadyDelivered => own(ALREADY_DELIVERED),
+            CommandFinding::CutOff => own(&format!(
                 "all pods were removed after test {}, so later tests may be missing",
                 self.tests.len()
-            ),
-            CommandFinding::Runner(..)
+            )),
+            CommandFinding::Unfinished
+            | CommandFinding::Runner(..)
             | CommandFinding::SeveralAtLimit
             | CommandFinding::IgnoredFailure { .. }
-            | CommandFinding::DoubtfulTest { .. } => {
-                return None;
-            }
-        })
+            | CommandFinding::DoubtfulTest { .. } => Vec::new(),
+        }
     }
 
     /// Blames the last test with the command's exit code, because the command went on after any earlier one.
-    fn exit_code_text(&self, code: u8) -> String {
-        let blamed = self
-            .tests
-            .iter()
-            .rfind(|test| test.judged.verdict.exit_code() == code);
-        if let Some(text) = blamed.and_then(|test| self.failure_of_test_text(test)) {
-            return text;
+    fn blame_for_exit_code(&self, code: u8) -> Vec<Clause> {
+        const OWN_CODE: &str = "the command failed with its own exit code, after ";
+        let Some(failed) = self.failed_tests_text() else {
+            return vec![Clause::failure("the command failed, but none of its tests did")];
+        };
+        let mut tests = self.tests.iter();
+        if let Some(test) = tests.rfind(|test| test.judged.verdict.exit_code() == code) {
+            return self.blame_test("", test);
         }
         // The likes of make end with a code of their own right after a failed test.
-        let last_failure = self
+        match self
             .tests
             .last()
             .filter(|test| test.judged.verdict.has_failed())
-            .and_then(|test| self.failure_of_test_text(test));
-        match last_failure.or_else(|| self.failed_tests_text()) {
-            Some(failed) => format!("the command failed with its own exit code, after {failed}"),
-            None => "the command failed, but none of its tests did".to_owned(),
+        {
+            Some(last) => self.blame_test(OWN_CODE, last),
+            None => vec![Clause::failure(format!("{OWN_CODE}{failed}"))],
         }
     }
 
-    /// None if no test has failed.
-    fn first_failure_text(&self) -> Option<String> {
-        self.failure_of_test_text(
-            self.tests
-                .iter()
-                .find(|test| test.judged.verdict.has_failed())?,
-        )
+    /// Empty if no test has failed.
+    fn blame_first_failed_test(&self) -> Vec<Clause> {
+        let first = self
+            .tests
+            .iter()
+            .find(|test| test.judged.verdict.has_failed());
+        first.map_or_default(|test| self.blame_test("", test))
     }
 
-    fn failure_of_test_text(&self, test: &TestOfCommand) -> Option<String> {
-        Some(format!(
-            "{}: see {}: {}",
-            self.failed_tests_text()?,
-            test.heading(),
-            test.cause()
-        ))
+    fn blame_test(&self, beginning: &str, test: &TestOfCommand) -> Vec<Clause> {
+        self.failed_tests_text().map_or_default(|failed| {
+            test.blame(format!("{beginning}{failed}: see {}", test.heading()))
+        })
     }
 
     /// Such as `1 of 2 tests failed`. None if none did.
@@ -314,6 +316,20 @@ impl CommandResult {
             .count();
         (failed > 0).then(|| format!("{failed} of {} failed", counted(self.tests.len(), "test")))
     }
+}
+
+/// `in test 2, pay.js, 6 of 6 checks failed`. The test's own verdict has them too.
+fn warnings_of_test(test: &TestOfCommand) -> Vec<Clause> {
+    let mut warnings = test.warnings.clone();
+    match warnings.first_mut() {
+        Some(first) => first.text = format!("in {}, {}", test.heading(), first.text),
+        None => {
+            let text = format!("{} has warnings", test.heading());
+            warnings.push(Clause::new(Joint::But, Rank::High, text));
+        }
+    }
+    let after_pass = |warning| Clause { joint: Joint::But, is_listed: true, ..warning };
+    warnings.into_iter().map(after_pass).collect()
 }
 
 impl Deliverable for CommandResult {
@@ -358,9 +374,11 @@ impl Deliverable for CommandResult {
 
     /// An index with a link to each test's own page.
     fn document(&self) -> Document {
+        let verdict = self.fitted_verdict();
         Document {
             name: self.name.clone(),
-            verdict: self.sentence(),
+            verdict: verdict.text,
+            lines: verdict.above,
             verdict_kind: self.verdict().into(),
             facts: date_and_build(&self.tests),
             parts: vec![Part::Table(list_of_tests(&self.tests, Verdicts::Shown))],
@@ -413,9 +431,9 @@ impl Deliverable for CommandResult {
             Verdict::Doubtful => {
                 // The command has ignored any problems of its test.
                 fields.notes.append(&mut fields.problems);
-                fields.notes.push(self.sentence());
+                fields.notes.push(self.whole_verdict().whole_text());
             }
-            Verdict::Failed(_) => fields.problems.push(self.sentence()),
+            Verdict::Failed(_) => fields.problems.push(self.whole_verdict().whole_text()),
         }
         file
     }
@@ -440,7 +458,7 @@ impl Deliverable for CommandResult {
         } else {
             CaseStatus::Passed
         };
-        let case = Case::new("the command succeeded", status, self.sentence());
+        let case = Case::new("the command succeeded", status, self.whole_verdict().whole_text());
         suites.push(Suite::new("command", vec![case]));
         suites
     }
@@ -474,6 +492,18 @@ mod tests {
                 assert!(sentence.contains(expected), "{first} {second} {code}: {sentence}");
             }
         }
+    }
+
+    #[test]
+    fn the_last_line_fits_with_the_commands_name_and_the_rest_is_above() {
+        let name = "nightly-load-test-of-the-shop.sh".to_owned();
+        let result = CommandResult::new(name, CommandEnd::Exited(0), None, Vec::new(), None);
+        let FittedLine { with_label, above, .. } = result.fitted_verdict();
+        assert!(format!("✗ {with_label}").chars().count() <= 200, "{with_label}");
+        assert!(with_label.contains("the command ended without starting `k6`"), "{with_label}");
+        assert!(above[0].text.ends_with(UNSEEN_LOAD));
+        assert!(result.json().tminus.problems[0].ends_with(UNSEEN_LOAD));
+        assert_eq!(result.document().lines.len(), 1);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 use model::{Error, UNNAMED_SCRIPT, test_label};
 use program::units::{counted, number_text, short_duration_text};
+use protocol::exit;
 use protocol::measurements::{Corners, LoadShape, Scenario};
-use protocol::{Stop, exit};
 use record::summary_file::SummaryFile;
 use record::{EarlierTest, RunId, RunMetadata, ScenarioRow};
 use results::command::JudgedTest;
@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::document::{Document, VerdictKind};
 use crate::junit::junit_file::Suite;
-use crate::wording::judging::verdict::explanation;
-use crate::wording::judging::warnings::warnings_text;
+use crate::wording::common::last_line::{Clause, LastLine, Rank};
+use crate::wording::judging::verdict::{blame, explanation, failed_gates, whole_verdict};
+use crate::wording::judging::warnings::warnings;
 use crate::wording::load::step_text::held_load_text;
 use crate::wording::load::totals_text::{count_text, p95_range_text};
 use crate::{Deliverable, StageResult, markdown};
@@ -34,9 +35,13 @@ pub struct TestOfCommand {
     pub judged: JudgedTest,
     /// The verdict in words.
     pub(crate) sentence: String,
+    /// The same before it was fitted into a line.
+    pub(crate) whole_verdict: LastLine,
     /// The part of it that says why.
-    pub(crate) explanation: Option<String>,
-    pub warnings: Option<String>,
+    explanation: Vec<Clause>,
+    /// The part of that which a command cannot ignore.
+    failed_gates: Vec<Clause>,
+    pub warnings: Vec<Clause>,
     /// Whether `--accept` has let it pass.
     pub(crate) is_accepted: bool,
     pub(crate) numbers: ListedNumbers,
@@ -74,8 +79,10 @@ impl TestOfCommand {
         };
         Self {
             judged,
+            whole_verdict: whole_verdict(summary),
             explanation: explanation(summary),
-            warnings: warnings_text(summary),
+            failed_gates: failed_gates(summary),
+            warnings: warnings(summary),
             is_accepted: summary.accepted_change().is_some(),
             numbers: numbers(summary),
             held_load: held_load_text(summary.steps()).filter(|_| judged.has_excuse_at_limit),
@@ -103,7 +110,7 @@ impl TestOfCommand {
         let verdict = Verdict::Failed(ExitReason::from_error(error));
         let sentence = format!("failed with exit code {}: {error}", verdict.exit_code());
         Self {
-            explanation: Some(error.to_string()),
+            explanation: vec![Clause::failure(error.to_string())],
             ..Self::new(number, script, has_gates, verdict, sentence)
         }
     }
@@ -129,9 +136,11 @@ impl TestOfCommand {
                 has_passed_gates: !has_gates || !verdict.has_failed(),
                 ..JudgedTest::new(verdict)
             },
+            whole_verdict: LastLine::new(&sentence),
             sentence,
-            explanation: None,
-            warnings: None,
+            explanation: Vec::new(),
+            failed_gates: Vec::new(),
+            warnings: Vec::new(),
             is_accepted: false,
             numbers: ListedNumbers::default(),
             held_load: None,
@@ -148,9 +157,28 @@ impl TestOfCommand {
         test_label(self.number, &self.script)
     }
 
-    /// Why it failed.
-    pub(crate) fn cause(&self) -> &str {
-        self.explanation.as_ref().unwrap_or(&self.sentence)
+    /// Why it failed, and what casts doubt on that. The first clause begins with this text.
+    pub(crate) fn blame(&self, beginning: String) -> Vec<Clause> {
+        if self.explanation.is_empty() {
+            return blame(beginning, vec![Clause::failure(&self.sentence)]);
+        }
+        blame(beginning, self.with_doubts(&self.explanation))
+    }
+
+    /// The same without the script's own thresholds, which a command may ignore.
+    pub(crate) fn blame_gates(&self, beginning: String) -> Vec<Clause> {
+        if self.failed_gates.is_empty() {
+            return self.blame(beginning);
+        }
+        blame(beginning, self.with_doubts(&self.failed_gates))
+    }
+
+    fn with_doubts(&self, failures: &[Clause]) -> Vec<Clause> {
+        let doubts = self
+            .warnings
+            .iter()
+            .filter(|warning| warning.rank == Rank::High);
+        failures.iter().chain(doubts).cloned().collect()
     }
 
     /// What a later test of the same command has to know about this one.
@@ -167,10 +195,6 @@ impl TestOfCommand {
 
     pub(crate) fn tested(&self) -> Option<&RunMetadata> {
         self.json.as_ref()?.tminus.tested.as_ref()
-    }
-
-    pub(crate) fn stop(&self) -> Option<&Stop> {
-        self.json.as_ref()?.tminus.stop.as_ref()
     }
 
     pub(crate) fn mark(&self) -> &'static str {

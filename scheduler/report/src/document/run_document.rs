@@ -10,7 +10,7 @@ use crate::document::{Document, MarkedLine, Target, TargetParts, VerdictKind};
 use crate::wording::common::marks::{FAILED, NOTE};
 use crate::wording::common::values::date_text;
 use crate::wording::judging::finding_lists::{notes, problems};
-use crate::wording::judging::verdict::{problem_in_verdict, verdict};
+use crate::wording::judging::verdict::{fitted_verdict, problem_in_verdict};
 use crate::wording::load::counted_text::counted_sentences;
 use crate::wording::runners::health_text::health_lines;
 use crate::wording::runners::runners_line::{runners_line, runners_line_with_stage};
@@ -38,11 +38,12 @@ pub fn document(summary: &Summary, target: &TargetParts) -> Document {
 
 pub(crate) fn without_sections(summary: &Summary, target: &TargetParts) -> Document {
     let events = event_lines(summary, &target.changes);
+    let verdict = fitted_verdict(summary);
     Document {
         name: summary.test_name.clone(),
-        verdict: verdict(summary),
+        verdict: verdict.text,
         verdict_kind: verdict_kind(summary),
-        lines: lines(summary),
+        lines: lines(summary, verdict.above),
         target: target_section(target, &events),
         events,
         facts: facts_with_start(summary),
@@ -71,13 +72,19 @@ fn verdict_kind(summary: &Summary) -> VerdictKind {
 }
 
 /// The lines that go with the verdict: problems, notes, and how many runners took part.
-fn lines(summary: &Summary) -> Vec<MarkedLine> {
-    let in_verdict = problem_in_verdict(summary);
-    let mut lines: Vec<_> = problems(summary)
+///
+/// `rest_of_verdict`: what had no room in it. That comes first, because a log may only count later lines.
+fn lines(summary: &Summary, rest_of_verdict: Vec<MarkedLine>) -> Vec<MarkedLine> {
+    let (mut lines, warnings): (Vec<_>, Vec<_>) = rest_of_verdict
         .into_iter()
-        .filter(|text| in_verdict.as_ref() != Some(text))
-        .map(|text| MarkedLine { mark: FAILED, text })
-        .collect();
+        .partition(|line| line.mark == FAILED);
+    let in_verdict = problem_in_verdict(summary);
+    for text in problems(summary) {
+        if in_verdict.as_ref() != Some(&text) {
+            lines.push(MarkedLine { mark: FAILED, text });
+        }
+    }
+    lines.extend(warnings);
     for text in notes(summary) {
         lines.push(MarkedLine { mark: NOTE, text });
     }

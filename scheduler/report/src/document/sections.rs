@@ -11,6 +11,7 @@ use crate::document::steps_table::steps_table;
 use crate::document::tables::{self, load_parts};
 use crate::document::{Part, Table, TargetParts, errors};
 use crate::html::charts::page_charts;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::load::step_text::steps_sentence;
 
 pub struct Section {
@@ -53,6 +54,7 @@ pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Se
 
     let nothing_measured = MeasuredStage::default();
     let measured = summary.measured().unwrap_or(&nothing_measured);
+    let names = TestNames::for_stage(summary);
     let metrics = ShownMetrics::new(summary);
     let charts = page_charts(summary, target);
     let counted_metrics = summary.counted().map_or_default(counted_metrics);
@@ -64,8 +66,8 @@ pub fn sections(summary: &Summary, target: &TargetParts, width: usize) -> Vec<Se
     let mut sections = vec![
         Section::new(Part::Charts(charts.first)),
         Section::new(Part::Metrics(counted_metrics)),
-        table(steps_table(measured)).in_log(Steps, &[BesideK6]),
-        Section::new(Part::Lead(steps_sentence(&measured.steps, &measured.thresholds))),
+        table(steps_table(measured, &names)).in_log(Steps, &[BesideK6]),
+        Section::new(Part::Lead(steps_sentence(&measured.steps, &measured.thresholds, &names))),
         requests_by_load(measured, width).in_log(Steps, &[BesideK6]),
         Section::new(Part::Charts(charts.below_requests_by_load)),
         table(compared_steps_table(summary.compared_steps.as_ref()))

@@ -12,11 +12,12 @@ use crate::document::requests_by_load::{RequestsByLoad, missing_names_text};
 use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::{FAILED, PASSED};
+use crate::wording::common::test_names::TestNames;
 use crate::wording::load::step_text::{step_load_text, step_time_text, steps_sentence};
 
 const STEPS_IN_LOG: usize = 12;
 
-pub fn steps_table(measured: &MeasuredStage) -> Table {
+pub fn steps_table(measured: &MeasuredStage, names: &TestNames) -> Table {
     let steps = &measured.steps;
     let mut columns = TableBuilder::new("Steps", steps, step_row);
     columns.column("time", Usual, step_time_text);
@@ -37,13 +38,13 @@ pub fn steps_table(measured: &MeasuredStage) -> Table {
         rows_in_log: STEPS_IN_LOG,
         is_sequence: true,
         long_names: LongNames::Wrap,
-        conclusion: conclusion(measured),
+        conclusion: conclusion(measured, names),
         ..table
     }
 }
 
-fn conclusion(measured: &MeasuredStage) -> Option<String> {
-    let mut sentences: Vec<_> = steps_sentence(&measured.steps, &measured.thresholds)
+fn conclusion(measured: &MeasuredStage, names: &TestNames) -> Option<String> {
+    let mut sentences: Vec<_> = steps_sentence(&measured.steps, &measured.thresholds, names)
         .into_iter()
         .collect();
     // Otherwise, the lack of that table would say that no request changed.
@@ -104,7 +105,7 @@ mod tests {
             steps: steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1"),
             ..MeasuredStage::default()
         };
-        let (rows, rest) = steps_table(&measured).shortened(STEPS_IN_LOG);
+        let (rows, rest) = steps_table(&measured, &TestNames::default()).shortened(STEPS_IN_LOG);
         let names: Vec<_> = rows
             .iter()
             .map(|row| row.cells[0].replace(" iter./s", ""))

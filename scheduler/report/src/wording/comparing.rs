@@ -12,56 +12,57 @@ use results::{
     ShortHistory, Topic,
 };
 
-use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::request_names::public_name;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::common::values::{change_text, date_text};
 use crate::wording::judging::obstacle_text::{
     mismatches_text, ruled_out_text, unused_history_text,
 };
 use conclusion_text::fact_text;
 
-pub use conclusion_text::{conclusion_text, load_unit, reservations_text};
+pub use conclusion_text::{conclusion_line, load_unit, reservations};
 
 /// A plan with more is only counted.
 const MAX_SCENARIOS: usize = 3;
 
 /// The finding's line above the verdict. None if the verdict or the table says it.
-pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
+pub fn comparison_line(finding: &ComparisonFinding, names: &TestNames) -> Option<String> {
     let has_own_place = matches!(finding, ComparisonFinding::Regression(_));
     let is_said = has_own_place || finding.severity() == Severity::Warning;
-    (!is_said).then(|| finding_text(finding))
+    (!is_said).then(|| finding_text(finding, names))
 }
 
 /// The finding's part of an amber verdict. None for a failure or a note.
-pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
-    (finding.severity() == Severity::Warning).then(|| finding_text(finding))
+pub fn comparison_warning(finding: &ComparisonFinding, names: &TestNames) -> Option<String> {
+    (finding.severity() == Severity::Warning).then(|| finding_text(finding, names))
 }
 
-fn finding_text(finding: &ComparisonFinding) -> String {
+fn finding_text(finding: &ComparisonFinding, names: &TestNames) -> String {
     match finding {
-        ComparisonFinding::Regression(difference) => regression_text(difference),
+        ComparisonFinding::Regression(difference) => regression_text(difference, names),
         ComparisonFinding::Accepted { failures, has_missed_thresholds, .. } => {
-            let text = failures.first().map_or_default(finding_text);
+            let text = failures.first().map_or_default(|first| finding_text(first, names));
             let condition = if *has_missed_thresholds { " if the command exits with 0" } else { "" };
-            format!("{}, which --accept makes the new normal{condition}", with_more_values(text, failures.len().saturating_sub(1)))
+            format!("--accept makes this the new normal{condition}: {}", with_more_values(text, failures.len().saturating_sub(1)))
         }
-        ComparisonFinding::UnclearLoss(difference) => unclear_loss_text(difference),
-        ComparisonFinding::Loss(difference) => fact_text(difference),
+        ComparisonFinding::UnclearLoss(difference) => unclear_loss_text(difference, names),
+        ComparisonFinding::Loss(difference) => fact_text(difference, names),
         ComparisonFinding::NotAccepted(flaw) => format!("--accept does not make this run the baseline, because {flaw}"),
         ComparisonFinding::NotEvaluated(obstacle) => {
-            format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
+            format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle, names))
         }
         ComparisonFinding::Incomplete(obstacle) => {
-            format!("the comparison is incomplete: {}", obstacle_text(obstacle))
+            format!("the comparison is incomplete: {}", obstacle_text(obstacle, names))
         }
         ComparisonFinding::NewTimes(metrics) => {
             format!(
                 "--baseline-fail did not judge {}, which no earlier run has",
-                metrics.join(", ")
+                names.list(metrics)
             )
         }
         ComparisonFinding::UnknownUnits(metrics) => format!(
             "--baseline-fail did not judge {}, because the files do not say which Trends are times",
-            metrics.join(", ")
+            names.list(metrics)
         ),
         ComparisonFinding::OtherLoad { vus: None, before, now, .. } => format!(
             "the baseline planned another load ({} before, {} now), so its rates were not judged",
@@ -87,15 +88,13 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "both sides are the same run, because there is no earlier one".to_owned()
         }
         ComparisonFinding::OnlyItself { has_gate: true } => {
-            "nothing was compared, because the only earlier run is the new run itself".to_owned()
-        }
-        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: true } => {
-            format!("--baseline-fail judged nothing, because {}", mismatches_text(mismatches))
+            "--baseline-fail judged nothing, because the only earlier run is the new run itself".to_owned()
         }
         ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: false } => {
             format!("the comparison may set the bar too low, because {}", mismatches_text(mismatches))
         }
-        ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
+        ComparisonFinding::OnlyPoorRuns { mismatches, has_gate: true }
+        | ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
             ruled_out_text(mismatches)
         }
         ComparisonFinding::NothingCompared { mismatches, has_gate: false } => {
@@ -113,7 +112,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "the earlier runs vary too much for a comparison: from {} to {} in {}",
             duration_text(latency.before.lowest),
             duration_text(latency.before.highest),
-            value_name(latency)
+            value_name(latency, names)
         ),
         ComparisonFinding::FailedItself { path, exit_code } => {
             format!("{path} itself failed with exit code {exit_code}")
@@ -122,7 +121,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
 }
 
 /// `p(95) of http_req_duration rose by 26%, which 2 earlier runs cannot tell from chance`
-fn unclear_loss_text(loss: &Difference) -> String {
+fn unclear_loss_text(loss: &Difference, names: &TestNames) -> String {
     let verb = if loss.now > loss.reference() { "rose" } else { "fell" };
     let change = change_text(loss);
     let movement = match change.strip_prefix(['+', '-']) {
@@ -137,7 +136,7 @@ fn unclear_loss_text(loss: &Difference) -> String {
             format!("which {runs} cannot tell from chance")
         }
     };
-    format!("{} {movement}, {why}", value_name(loss))
+    format!("{} {movement}, {why}", value_name(loss, names))
 }
 
 /// `runs`: those of the history, such as `2 earlier runs`.
@@ -235,7 +234,7 @@ pub fn left_out_text(runs: &LeftOut) -> String {
     format!("the baseline {} is left out, because {}", runs.path, runs.reason_and_count())
 }
 
-fn obstacle_text(obstacle: &GateObstacle) -> String {
+fn obstacle_text(obstacle: &GateObstacle, names: &TestNames) -> String {
     match obstacle {
         GateObstacle::NoUsableBaseline => "no baseline can be used".to_owned(),
         GateObstacle::ForeignBaseline(path) => format!(
@@ -248,16 +247,27 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
         GateObstacle::NoCommonMetric => "the baseline has no metrics to compare with".to_owned(),
         GateObstacle::NoCommonStatistic(metrics) => format!(
             "the runs have no percentile of {} in common. Add p(95) to summaryTrendStats",
-            metrics.join(", ")
+            names.list(metrics)
         ),
         GateObstacle::LostMetrics(metrics) => {
-            format!("unlike the earlier runs, this one has no samples of {}", metrics.join(", "))
+            format!("unlike the earlier runs, this one has no samples of {}", names.list(metrics))
         }
     }
 }
 
-/// `p(95) of http_req_duration`
-fn value_name(difference: &Difference) -> String {
+/// `p(95) of http_req_duration`, `pay's median`, or the same with whose time it is.
+fn value_name(difference: &Difference, names: &TestNames) -> String {
+    let name = bare_value_name(difference, names);
+    if !difference.is_time_of_slowest_runner() {
+        name
+    } else if names.test(&difference.metric).is_some() {
+        format!("{name} in the slowest runner")
+    } else {
+        format!("the slowest runner's {name}")
+    }
+}
+
+fn bare_value_name(difference: &Difference, names: &TestNames) -> String {
     let Difference { metric, statistic, topic, quantity, .. } = difference;
     let request = difference.request.as_deref().map(public_name);
     match (topic, request) {
@@ -268,38 +278,38 @@ fn value_name(difference: &Difference) -> String {
         (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
         (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
         (Topic::TimeAtHighestLoad, _) => format!("{statistic} at the highest load"),
-        (Topic::Threshold, _) => format!("the threshold {}", public_metric(metric)),
+        (Topic::Threshold, _) => format!("the threshold {}", names.threshold(metric)),
         (Topic::Hangs, _) => format!("the number of {metric}"),
         (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
         (Topic::Downtime, _) => "the downtime at the end".to_owned(),
         (
             Topic::Total | Topic::OwnFailures | Topic::Answers | Topic::Judged | Topic::Capacity,
             request,
-        ) => {
-            let whose = if difference.is_time_of_slowest_runner() {
-                "the slowest runner's "
-            } else {
-                ""
-            };
-            format!("{whose}{statistic} of {}", request.unwrap_or_else(|| public_metric(metric)))
-        }
+        ) => match request {
+            Some(request) => format!("{statistic} of {request}"),
+            None => names.value(metric, statistic),
+        },
     }
 }
 
 /// `p(95) of http_req_duration is worse than before: +40%`
-fn regression_text(difference: &Difference) -> String {
+fn regression_text(difference: &Difference, names: &TestNames) -> String {
     // One side often has none of these, so a percentage would say nothing.
     if matches!(difference.topic, Topic::Answers | Topic::Hangs | Topic::Threshold) {
-        return fact_text(difference);
+        return fact_text(difference, names);
     }
-    format!("{} is worse than before: {}", value_name(difference), change_text(difference))
+    format!(
+        "{} is worse than before: {}",
+        value_name(difference, names),
+        change_text(difference)
+    )
 }
 
-/// `p(95) of http_req_duration is worse than before: +40%, and med of pay rose by 60% (and 2 more values)`. None if nothing
-/// failed.
+/// `p(95) of http_req_duration is worse than before: +40%, and pay's median rose by 60% (and 2 more values)`. None if
+/// nothing failed.
 ///
 /// `rows`: the largest change first.
-pub fn failed_gate_text(rows: &[Difference]) -> Option<String> {
+pub fn failed_gate_text(rows: &[Difference], names: &TestNames) -> Option<String> {
     let mut failed: Vec<_> = rows
         .iter()
         .filter(|row| row.fails && !row.is_repeated)
@@ -313,10 +323,10 @@ pub fn failed_gate_text(rows: &[Difference]) -> Option<String> {
         !row.is_part && !(has_slower_request && row.metric == "iteration_duration")
     };
     let total = failed.iter().copied().find(is_total);
-    let mut text = regression_text(total.or(part)?);
+    let mut text = regression_text(total.or(part)?, names);
     if let (Some(_total), Some(part)) = (total, part) {
         let percent = (100.0 * part.change).round();
-        text += &format!(", and {} rose by {}%", value_name(part), percent);
+        text += &format!(", and {} rose by {}%", bare_value_name(part, names), percent);
     }
     failed.retain(|row| !row.is_leading_part);
     Some(with_more_values(text, failed.len() - usize::from(total.is_some())))

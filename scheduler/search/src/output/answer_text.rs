@@ -4,6 +4,9 @@
 
 use model::name_with_node;
 use program::units::{duration_text, number_text};
+use report::document::MarkedLine;
+use report::marks::NOTE;
+use report::wording::common::last_line::{Clause, LastLine, Rank};
 use report::wording::comparing::short_history_text;
 use report::{line_of_finding, ruled_out_text};
 
@@ -33,24 +36,49 @@ impl Mark {
     }
 }
 
-/// Returns a sentence such as `holds 2,390 requests/s, fails at 2,460: http_req_duration p(95)<500`.
+/// Returns a sentence such as `holds 2,390 requests/s, fails at 2,460: pay's p(95)<500`.
 pub fn answer_text(search: &Search) -> String {
-    match &search.not_saved {
-        Some(error) => format!("{}; {error}", finding_text(search)),
-        None => finding_text(search),
-    }
+    whole_answer(search).fitted().text
 }
 
-fn finding_text(search: &Search) -> String {
-    if search.trials.is_empty()
-        && let Some(SearchEnding::TrialFailed(_, why)) = &search.ending
-    {
+/// What has no room in the answer, and any caveat.
+pub fn lines_above_answer(search: &Search) -> Vec<MarkedLine> {
+    let mut lines = whole_answer(search).fitted().above;
+    lines.extend(note(search).map(|caveat| MarkedLine { mark: NOTE, text: caveat.to_owned() }));
+    lines
+}
+
+pub fn whole_answer(search: &Search) -> LastLine {
+    let mut line = match &search.ending {
         // The first trial could not run, so there is only its error to report.
-        return why.clone();
-    }
+        Some(SearchEnding::TrialFailed(_, why)) if search.trials.is_empty() => LastLine::new(why),
+        _ => {
+            let mut line = LastLine::new(limit_text(search));
+            line.add(
+                caveats(search)
+                    .into_iter()
+                    .map(|text| Clause::remark(Rank::Low, text)),
+            );
+            line.add(comparison(search));
+            line.add_reasons(
+                early_ending_text(search).map(|text| Clause::remark(Rank::High, text)),
+            );
+            line
+        }
+    };
+    line.add_reasons(
+        search
+            .not_saved
+            .iter()
+            .map(|why| Clause::remark(Rank::High, why)),
+    );
+    line
+}
+
+fn limit_text(search: &Search) -> String {
     let answer = search.answer();
     // `holds` is the highest load that holds, and `fails` is the lowest load above it that does not.
-    let mut text = match (&answer.holds, &answer.fails) {
+    match (&answer.holds, &answer.fails) {
         (Some(holds), Some(fails)) => text_of_bounds(search, &answer, holds, fails),
         (Some(holds), None) => {
             let load = load_text(search.unit, holds.load);
@@ -72,54 +100,64 @@ fn finding_text(search: &Search) -> String {
             format!("does not hold even {load}{target}: {reason}")
         }
         (None, None) => "nothing is known yet".to_owned(),
-    };
+    }
+}
+
+/// What the load that holds does not prove.
+fn caveats(search: &Search) -> Vec<String> {
+    let mut texts = Vec::new();
     if !search.missing_scenarios().is_empty() {
         let scenarios = search.missing_scenarios().join(", ");
-        text +=
-            &format!("; the load that holds lacks {scenarios}, which has too few VUs to divide");
+        texts.push(format!(
+            "the load that holds lacks {scenarios}, which has too few VUs to divide"
+        ));
     }
     if search.holds_unchecked() {
-        text += "; thresholds without samples were not checked at the load that holds";
+        texts.push("thresholds without samples were not checked at the load that holds".to_owned());
     }
-    if let Some(before) = &answer.held_before {
+    if let Some(before) = &search.answer().held_before {
         let load = load_text(search.unit, before.load);
-        text += &format!("; {load} held at first, but not later");
+        texts.push(format!("{load} held at first, but not later"));
     }
-    // `--baseline` compares the answer with those of earlier searches.
+    texts
+}
+
+/// How the answer compares with those of earlier searches.
+fn comparison(search: &Search) -> Vec<Clause> {
+    let mut clauses = Vec::new();
     if let Some(difference) = &search.difference {
         let percent = 100.0 * difference.change;
         let direction = if percent < 0.0 { "less" } else { "more" };
-        text += &format!("; {:.0}% {direction} than before", percent.abs());
+        let mut text = format!("{:.0}% {direction} than before", percent.abs());
         if difference.is_within_noise {
             text += ", which the earlier searches cannot tell from chance";
         }
         if search.accepted_change.is_some() {
             text += ", which --accept makes the new normal";
         }
+        clauses.push(Clause::remark(Rank::Essential, text));
         if let Some(history) = &search.short_history {
             let searches = match history.runs {
                 1 => "1 earlier search".to_owned(),
                 count => format!("{count} earlier searches"),
             };
-            text += &format!("; {}", short_history_text(history, &searches));
+            clauses.push(Clause::remark(Rank::Low, short_history_text(history, &searches)));
             if difference.fails {
-                text += "; use --accept if this is chance";
+                clauses.push(Clause::remark(Rank::High, "use --accept if this is chance"));
             }
         }
     }
     if search.lacks_baseline {
         let unit = search.unit.name();
-        text += &format!(
-            "; --baseline-fail was not evaluated: --baseline has no comparable limit in {unit}"
+        let text = format!(
+            "--baseline-fail was not evaluated: --baseline has no comparable limit in {unit}"
         );
+        clauses.push(Clause::remark(Rank::Essential, text));
     }
     if !search.history_ruled_out.is_empty() {
-        text += &format!("; {}", ruled_out_text(&search.history_ruled_out));
+        clauses.push(Clause::remark(Rank::Essential, ruled_out_text(&search.history_ruled_out)));
     }
-    if let Some(ending) = early_ending_text(search) {
-        text += &format!("; {ending}");
-    }
-    text
+    clauses
 }
 
 /// The answer if one load holds and a higher one does not.
@@ -485,6 +523,22 @@ mod tests {
             let answer = answer_text(&search);
             assert!(answer.contains(&format!("fails at {expected}")), "{answer}");
         }
+    }
+
+    #[test]
+    fn a_long_answer_keeps_its_limit_and_its_ending_and_is_whole_above() {
+        let thresholds = (1..20).map(|number| format!("step_{number} p(95)<500"));
+        let fails = &TrialVerdict::Fails(TrialFailure::Thresholds(thresholds.collect()));
+        let trials = [(50.0, fails), (50.0, fails), (25.0, &TrialVerdict::Holds)];
+        let search = search(&trials, Some(SearchEnding::NoTimeLeft));
+        let text = plain_text(&search_table::last_lines(&search, Window::LOG));
+        let (above, last) = text.trim_end().split_once('\n').unwrap();
+        assert!(above.ends_with("step_19 p(95)<500"), "{text}");
+        assert!(
+            last.chars().count() <= 200 && last.contains("holds 18,000 requests/s"),
+            "{text}"
+        );
+        assert!(last.ends_with("…; ended because time ran out (--for)"), "{text}");
     }
 
     #[test]

@@ -5,12 +5,11 @@ use program::units::{counted, duration_text, number_text};
 use report::document::facts::facts;
 use report::document::key_metrics::KeyMetric;
 use report::document::{Document, MarkedLine, Part, Row, Table, VerdictKind};
-use report::marks::NOTE;
 use report::{HTML_REPORT_FILE, share_text};
 
 use super::answer_text::{
-    Mark, amount_text, answer_mark, answer_text, load_text, note, target_text, trial_mark,
-    trial_text,
+    Mark, amount_text, answer_mark, answer_text, lines_above_answer, load_text, target_text,
+    trial_mark, trial_text,
 };
 use super::chart::{AxisScale, Chart, Point};
 use crate::{Search, Trial};
@@ -72,12 +71,9 @@ pub fn verdict_kind(search: &Search) -> VerdictKind {
     }
 }
 
-/// The lines that accompany the answer: a caveat if there is one, and the number of trials.
+/// The lines that accompany the answer: any caveats, and the number of trials.
 fn lines(search: &Search) -> Vec<MarkedLine> {
-    let mut lines = Vec::new();
-    if let Some(caveat) = note(search) {
-        lines.push(MarkedLine { mark: NOTE, text: caveat.to_owned() });
-    }
+    let mut lines = lines_above_answer(search);
     let mut text = format!(
         "A search for the highest sustained load, with {}",
         counted(search.trials.len(), "trial")

@@ -5,7 +5,7 @@ use record::Differences;
 use record::summary_file::{FileKind, LimitFields, SummaryFile, TminusFields, TrialFields};
 use results::{Difference, Verdict};
 
-use super::answer_text::{answer_text, note, trial_text};
+use super::answer_text::{answer_text, note, trial_text, whole_answer};
 use crate::{Search, Trial, TrialVerdict};
 
 /// The stage name in a search's result. Results are compared by stage, so searches are compared only with each other.
@@ -58,7 +58,7 @@ fn limit_fields(search: &Search) -> LimitFields {
         held_before: answer.held_before.map(|bound| bound.load),
         whole_load: answer.whole_load,
         runners_needed: answer.runners_needed,
-        answer: answer_text(search),
+        answer: whole_answer(search).whole_text(),
         note: note(search).map(str::to_owned),
     }
 }

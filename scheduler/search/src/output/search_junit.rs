@@ -4,14 +4,14 @@
 
 use report::junit::junit_file::{Case, CaseStatus, Suite};
 
-use super::answer_text::{Mark, answer_mark, answer_text, load_text};
+use super::answer_text::{Mark, answer_mark, load_text, whole_answer};
 use crate::Search;
 
 const SUITE: &str = "limit";
 
 pub fn suite(search: &Search) -> Suite {
     let answer = search.answer();
-    let answer_sentence = answer_text(search);
+    let answer_sentence = whole_answer(search).whole_text();
     let mut cases = Vec::new();
 
     let load_holds_case = match &answer.holds {

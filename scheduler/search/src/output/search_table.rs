@@ -1,12 +1,14 @@
 //! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
 use program::units::short_duration_text;
-use report::marks::{NOTE, mark_prefix};
+use report::marks::mark_prefix;
 use report::share_text;
-use report::text::{marked_sentence, verdict_lines};
+use report::text::{marked_lines, verdict_lines};
 use screen::{Line, Tone, Window, sentence};
 
-use super::answer_text::{amount_text, answer_text, note, target_text, trial_mark, trial_text};
+use super::answer_text::{
+    amount_text, answer_text, lines_above_answer, target_text, trial_mark, trial_text,
+};
 use super::search_document::verdict_kind;
 use crate::{LoadUnit, Search, Trial, TrialVerdict};
 
@@ -49,7 +51,7 @@ fn repeats_earlier_result(trial: &Trial, earlier: &[Trial]) -> bool {
 
 /// The end of the table: the answer, and whether it is good.
 pub fn last_lines(search: &Search, window: Window) -> Vec<Line> {
-    let mut lines = note(search).map_or_default(|caveat| marked_sentence(NOTE, caveat, window));
+    let mut lines = marked_lines(&lines_above_answer(search), window);
     lines.extend(verdict_lines(verdict_kind(search), &answer_text(search), window));
     lines
 }

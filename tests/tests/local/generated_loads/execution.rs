@@ -131,6 +131,7 @@ impl Execution {
             .unwrap_or_default()
             .trim();
         assert!(last_line.starts_with(mark) && last_line.ends_with(verdict), "{last_line}");
+        assert!(last_line.chars().count() <= 200, "{last_line}");
         let heading = markdown.lines().next().unwrap_or_default();
         assert!(heading.contains(mark) && heading.ends_with(verdict), "{heading}");
         let coloured = format!(r#"<b class="{colour}">{verdict}</b>"#);

@@ -156,7 +156,7 @@ fn check_history(seed: u64) {
                 let summary = plan.run(history, regression, change);
                 let result = &summary["tminus"];
                 assert_eq!(judgement(&summary), expected, "{plan:?}\n{result}");
-                let is_told = result["verdict"].to_string().contains("compared nothing");
+                let is_told = result["verdict"].to_string().contains("judged nothing");
                 assert_eq!(is_told, change.is_some(), "{plan:?}\n{result}");
             });
         }

@@ -78,7 +78,7 @@ fn each_value_counts_and_the_line_speaks_of_the_totals() {
         ),
         (
             json!({"export": pay(960)}),
-            "worse: the slowest runner's med of http_req_duration{scenario:pay} rose from 120ms to 960ms",
+            "worse: pay's median in the slowest runner rose from 120ms to 960ms",
         ),
         // Orders are polled more often.
         (json!({"requests": 3000, "requestsPerSecond": 300}), "no clear change"),

@@ -10,10 +10,11 @@ use crate::document::table_builder::TableBuilder;
 use crate::document::{Row, Table};
 use crate::wording::common::marks::difference_mark;
 use crate::wording::common::request_names::{public_metric, shared_origin, without_origin};
+use crate::wording::common::test_names::TestNames;
 use crate::wording::common::values::{
     compared_value_text, comparison_text, is_unmoved, quantity_text,
 };
-use crate::wording::comparing::{conclusion_text, earlier_runs_text, load_unit};
+use crate::wording::comparing::{conclusion_line, earlier_runs_text, load_unit};
 
 /// Beyond this, the log only counts the values that changed.
 const CHANGES_IN_LOG: usize = 50;
@@ -23,8 +24,10 @@ pub fn comparison(summary: &Summary) -> Table {
         Some(measured) => compared_value_text(measured, difference, value),
         None => quantity_text(difference, value),
     };
+    let conclusion = summary.conclusion.as_ref();
     Table {
-        conclusion: summary.conclusion.as_ref().map(conclusion_text),
+        conclusion: conclusion
+            .map(|found| conclusion_line(found, &TestNames::for_stage(summary)).whole_text()),
         ..differences_table(&summary.differences, &summary.earlier_runs, with_unit)
     }
 }

@@ -7,51 +7,52 @@ use results::{
 };
 
 use super::value_name;
+use crate::wording::common::last_line::{Clause, Joint, LastLine, Rank};
+use crate::wording::common::test_names::TestNames;
 use crate::wording::common::values::{quantity_text, rounded_text};
 
 /// `better: the highest load that held rose from 30 to 45 iter./s`
-pub fn conclusion_text(conclusion: &Conclusion) -> String {
-    let facts: Vec<_> = conclusion
+pub fn conclusion_line(conclusion: &Conclusion, names: &TestNames) -> LastLine {
+    let mut facts = conclusion
         .loss
         .iter()
         .chain(&conclusion.gain)
-        .map(fact_text)
-        .collect();
-    let facts = facts.join(", while ");
-    let reservations = reservations_text(conclusion);
+        .map(|fact| fact_text(fact, names));
+    let fact = facts.next().unwrap_or_default();
     let mut text = match conclusion.change {
-        OverallChange::Same if conclusion.is_withheld && facts.is_empty() => {
-            return format!("no conclusion about the target: {}", reservations.unwrap_or_default());
+        OverallChange::Same if conclusion.is_withheld && fact.is_empty() => {
+            let mut line = LastLine::new("no conclusion about the target");
+            line.add_reasons(reservations(conclusion, Joint::Detail));
+            return line;
         }
         OverallChange::Same if conclusion.is_withheld => {
-            format!("no conclusion about the target: {facts}")
+            format!("no conclusion about the target: {fact}")
         }
         OverallChange::Same => "no clear change: no loss and no gain".to_owned(),
-        OverallChange::Better => format!("better: {facts}"),
-        OverallChange::Worse => format!("worse: {facts}"),
-        OverallChange::Mixed => format!("mixed: {facts}"),
+        OverallChange::Better => format!("better: {fact}"),
+        OverallChange::Worse => format!("worse: {fact}"),
+        OverallChange::Mixed => format!("mixed: {fact}"),
     };
     if conclusion.is_of_totals && conclusion.loss.is_none() && !conclusion.is_withheld {
         text += " in the totals, which can hide one endpoint";
     }
-    if let Some(reservations) = reservations {
-        text += &format!(", but {reservations}");
-    } else if conclusion.change == OverallChange::Same && conclusion.earlier_runs < ENOUGH_RUNS {
-        text += &format!(
-            ". With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise"
-        );
+    let mut line = LastLine::new(text);
+    line.add(facts.map(|gain| Clause::new(Joint::While, Rank::Low, gain)));
+    line.add(reservations(conclusion, Joint::But));
+    let may_miss_change =
+        conclusion.change == OverallChange::Same && conclusion.earlier_runs < ENOUGH_RUNS;
+    if may_miss_change && conclusion.reservations.is_empty() {
+        let hint =
+            format!("With {ENOUGH_RUNS} earlier runs, tminus can tell a smaller change from noise");
+        line.add([Clause::new(Joint::Sentence, Rank::Spare, hint)]);
     }
-    text
+    line
 }
 
-/// `a runner was short of CPU in the new run, and the script was edited`. None without any.
-pub fn reservations_text(conclusion: &Conclusion) -> Option<String> {
-    let texts: Vec<_> = conclusion
-        .reservations
-        .iter()
-        .map(reservation_text)
-        .collect();
-    (!texts.is_empty()).then(|| texts.join(", and "))
+/// Such as `a runner was short of CPU in the new run`, and `the script was edited`.
+pub fn reservations(conclusion: &Conclusion, joint: Joint) -> impl Iterator<Item = Clause> {
+    let texts = conclusion.reservations.iter().map(reservation_text);
+    texts.map(move |text| Clause::new(joint, Rank::High, text))
 }
 
 fn reservation_text(reservation: &Reservation) -> String {
@@ -108,14 +109,14 @@ fn runs_text(side: Side) -> &'static str {
 }
 
 /// `p(95) of http_req_duration rose from 216ms to 315ms`
-pub fn fact_text(fact: &Difference) -> String {
+pub fn fact_text(fact: &Difference, names: &TestNames) -> String {
     let [before, now] = [fact.reference(), fact.now].map(|value| match fact.quantity {
         Quantity::Time => short_duration_text(value),
         Quantity::Throughput => format!("{}/s", rounded_text(value)),
         Quantity::Amount => rounded_text(value),
         _ => quantity_text(fact, value),
     });
-    let name = value_name(fact);
+    let name = value_name(fact, names);
     let verb = if fact.now > fact.reference() { "rose" } else { "fell" };
     let movement = format!("{name} {verb} from {before} to {now}");
     let text = match (fact.topic, fact.quantity.is_loss(fact.reference(), fact.now)) {

@@ -3,6 +3,7 @@
 use protocol::exit;
 use results::{ExitReason, Finding, RunnerFinding, Summary};
 
+use crate::wording::common::test_names::TestNames;
 use crate::wording::judging::findings::{about_runners, line, line_of};
 use crate::wording::judging::verdict::verdict;
 use crate::wording::runners::runner_text::runner_lines;
@@ -50,10 +51,13 @@ fn lines(
     names_stage: bool,
 ) -> Vec<String> {
     let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
-    let mut lines = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
+    let names = TestNames::for_stage(summary);
+    let of_runners = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
+    let mut lines: Vec<_> = of_runners.iter().map(|line| names.in_quote(line)).collect();
     for finding in wanted {
         lines.extend(
-            earlier_stage_line(summary, finding).or_else(|| line(summary, finding, names_stage)),
+            earlier_stage_line(summary, finding)
+                .or_else(|| line(summary, finding, names_stage, &names)),
         );
     }
     lines

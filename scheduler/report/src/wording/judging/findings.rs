@@ -1,11 +1,12 @@
 //! Puts each finding into words.
 
 use program::units::counted;
-use protocol::RunnerName;
+use protocol::{RunnerName, Stop};
 use results::{DroppedIterations, Finding, RunnerFinding, Summary, Unexcused};
 
 use crate::wording::common::phrases::{options_not_applied_text, with_name};
-use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::request_names::public_name;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::comparing::comparison_line;
 use crate::wording::judging::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::judging::warnings::exceptions_text;
@@ -15,20 +16,35 @@ use crate::wording::runners::clock_text::{
 };
 use crate::wording::runners::runner_text::line_of_finding;
 
-pub(crate) const ALREADY_DELIVERED: &str = "no test ran now, and an earlier command has already delivered this old result. \
-    To run the test again, delete the Job and create it again, or with --store use a new --run";
+pub(crate) const ALREADY_DELIVERED: &str = "an earlier command has already delivered this old result, so no test ran. \
+    Delete the Job and create it again, or with --store use a new --run";
 
 /// The line of one finding, with all runners of which the same can be said. None if it has no line.
 ///
 /// `known_code`: an exit code that the line need not repeat.
 pub fn line_of(summary: &Summary, finding: &Finding, known_code: Option<u8>) -> Option<String> {
+    let names = TestNames::for_stage(summary);
     match finding {
         Finding::Runner(_, of_runner) => {
             let all = about_runners(summary.findings.iter());
-            line_of_finding(of_runner, all, &summary.runners, known_code)
+            let line = line_of_finding(of_runner, all, &summary.runners, known_code)?;
+            Some(names.in_quote(&line))
         }
-        _ => line(summary, finding, summary.shows_stage),
+        _ => line(summary, finding, summary.shows_stage, &names),
     }
+}
+
+/// The same for a finding about runners, without their nodes. None for any other.
+pub(super) fn line_without_nodes(
+    summary: &Summary,
+    finding: &Finding,
+    known_code: Option<u8>,
+) -> Option<String> {
+    let Finding::Runner(_, of_runner) = finding else {
+        return None;
+    };
+    let line = line_of_finding(of_runner, about_runners(summary.findings.iter()), &[], known_code)?;
+    Some(TestNames::for_stage(summary).in_quote(&line))
 }
 
 pub(super) fn about_runners<'a>(
@@ -41,7 +57,12 @@ pub(super) fn about_runners<'a>(
 }
 
 /// `names_stage`: false for `tminus local`, which does not name its main test.
-pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
+pub(super) fn line(
+    summary: &Summary,
+    finding: &Finding,
+    names_stage: bool,
+    names: &TestNames,
+) -> Option<String> {
     let stage = if names_stage { &summary.stage_label } else { "the test" };
     Some(match finding {
         Finding::NotStarted { failed_stage } => {
@@ -75,34 +96,36 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
         Finding::ClocksCorrected(clocks) => corrected_clocks_text(clocks),
         Finding::ClocksUncompared { runners, why } => uncompared_clocks_text(*runners, *why),
         Finding::ClocksApart(_) => advice_on_clocks(summary),
-        Finding::AtLimit(excused) => line(summary, excused, names_stage)?,
-        Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", public_metric(threshold), unexcused_text(why)),
-        Finding::Stopped(stop) => stop.to_string(),
+        Finding::AtLimit(excused) => line(summary, excused, names_stage, names)?,
+        Finding::NotAtLimit { threshold, why } => format!("--pass-at-limit does not excuse {}, because {}", names.threshold(threshold), unexcused_text(why)),
+        Finding::Stopped(stop) => {
+            Stop { threshold: names.threshold(&stop.threshold), ..*stop }.to_string()
+        }
         Finding::AbortedByOneRunner(threshold) => format!(
             "{} holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed judges the requests \
              of all runners together",
-            public_metric(&threshold.name())
+            names.threshold(&threshold.name())
         ),
         Finding::DecidedBySum(threshold) => format!(
             "{} {} only because tminus adds up a Counter over all runners. Move it from the script to --threshold, \
              with a limit for all runners together",
-            public_metric(&threshold.name()),
+            names.threshold(&threshold.name()),
             if threshold.has_failed() { "fails" } else { "holds" }
         ),
         Finding::MissedBySum { threshold, .. } => {
-            format!("{} is missed by the sum of the runners, which share one load", public_metric(threshold))
+            format!("{} is missed by the sum of the runners, which share one load", names.threshold(threshold))
         }
         Finding::ScriptWithoutPlan(script) => {
             format!("--min-load does not apply to {script}, which plans no number of iterations")
         }
-        Finding::NotEvaluated(demand, obstacle) => not_evaluated_text(demand, obstacle),
+        Finding::NotEvaluated(demand, obstacle) => not_evaluated_text(demand, obstacle, names),
         Finding::NeedsWait(option) => {
             format!("{option} was not evaluated, because it needs --wait")
         }
         Finding::OptionsNotApplied { options, .. } => {
             format!("{stage}: {}", options_not_applied_text(options))
         }
-        Finding::Comparison(finding) => comparison_line(finding)?,
+        Finding::Comparison(finding) => comparison_line(finding, names)?,
         Finding::LoadIncomplete(part) => {
             let load = part.iterations;
             let text = format!("ran {} of {} planned iterations", load.made, load.planned);
@@ -129,12 +152,12 @@ pub(super) fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> O
             "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in \
              the script, or with -e if the script reads it from a variable"
         ),
-        Finding::IdleScenarios(names) => {
-            format!("the warm-up was too light or too short to run {}", names.join(", "))
+        Finding::IdleScenarios(scenarios) => {
+            format!("the warm-up was too light or too short to run {}", scenarios.join(", "))
         }
-        Finding::SkippedScenarios(names) => format!(
+        Finding::SkippedScenarios(scenarios) => format!(
             "no iteration of {} was judged: start such a scenario after --skip-first, or put `warm` in its name",
-            names.join(", ")
+            scenarios.join(", ")
         ),
         Finding::MixedTypes(metric) => {
             format!("{metric} is not added up, because its type differs between the scripts")

@@ -4,13 +4,15 @@ use program::units::clock_text;
 use protocol::measurements::SETUP;
 use results::{Demand, Mismatch, Obstacle, TargetNote};
 
-const UNCERTAIN_TEST: &str = "a `k6 run` of its script never started, so it is not certain which test this is \
+use crate::wording::common::test_names::TestNames;
+
+const UNCERTAIN_TEST: &str = "it is not certain which test this is: a `k6 run` of its script never started \
     (choose each test with -e)";
 
 /// `--min-load was not evaluated: no scenario plans its iterations`
-pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
+pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle, names: &TestNames) -> String {
     let what = match demand {
-        Demand::Threshold(name) | Demand::AddedThreshold(name) => name,
+        Demand::Threshold(name) | Demand::AddedThreshold(name) => &names.threshold(name),
         Demand::MinLoad => "--min-load",
         Demand::SkipFirst => "the test",
     };
@@ -48,9 +50,9 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
     format!("{what} was not evaluated: {why}")
 }
 
-/// `--baseline-fail compared nothing, because the earlier runs planned another load, or did not pass`
+/// `--baseline-fail judged nothing, because the earlier runs planned another load, or did not pass`
 pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
-    format!("--baseline-fail compared nothing, because {}", mismatches_text(mismatches))
+    format!("--baseline-fail judged nothing, because {}", mismatches_text(mismatches))
 }
 
 /// The same without a gate.

@@ -3,58 +3,68 @@
 
 use std::collections::BTreeSet;
 
-use model::Status;
+use model::{StageKind, Status};
 use program::units::{counted, number_text};
 use protocol::exit;
 use record::{Threshold, ThresholdVerdict};
-use results::{ExitReason, Finding, MeasuredStage, RunnerFinding, State, Summary};
+use results::{
+    ComparisonFinding, ExitReason, Finding, MeasuredStage, RunnerFinding, State, Summary,
+};
 
+use crate::wording::common::last_line::{Clause, FittedLine, Joint, LastLine, Rank};
 use crate::wording::common::phrases::{first_and_count, load_text};
-use crate::wording::common::request_names::public_metric;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::comparing::{accept_advice, failed_gate_text};
-use crate::wording::judging::findings::line_of;
-use crate::wording::judging::warnings::{is_stress_test, warnings_text};
+use crate::wording::judging::finding_lists::problems;
+use crate::wording::judging::findings::{line_of, line_without_nodes};
+use crate::wording::judging::warnings::{is_stress_test, warnings};
 use crate::wording::load::step_text::held_load_text;
 
-/// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
-const MAX_PROBLEM_LENGTH: usize = 240;
+/// In a longer problem, the names of nodes would take the room of the reason. The list of problems has them.
+const MAX_LENGTH_WITH_NODES: usize = 150;
+/// The failed thresholds' metrics take at most this many characters, unless the first one does. A table has them all.
+const MAX_LENGTH_OF_METRICS: usize = 70;
 
-/// Returns a text such as `is running`, or `failed with exit code 99: p(95) of http_req_duration is 612ms, not <500ms`.
+/// Returns a text such as `is running`, or `failed with exit code 99: pay's p(95) is 612ms, not <500ms`.
 pub fn verdict(summary: &Summary) -> String {
+    fitted_verdict(summary).text
+}
+
+pub(crate) fn fitted_verdict(summary: &Summary) -> FittedLine {
+    let label = if summary.kind == StageKind::Main {
+        ""
+    } else {
+        &summary.stage_label
+    };
+    whole_verdict(summary).fitted_after(label)
+}
+
+pub(crate) fn whole_verdict(summary: &Summary) -> LastLine {
     match summary.state {
-        State::Gathering => "is waiting for its runners".to_owned(),
-        State::Running => {
-            let has_load_started = summary.started > 0;
-            let verdict = if has_load_started { "is running" } else { "is about to start" };
-            verdict.to_owned()
-        }
+        State::Gathering => LastLine::new("is waiting for its runners"),
+        State::Running if summary.started > 0 => LastLine::new("is running"),
+        State::Running => LastLine::new("is about to start"),
         State::Ended => final_verdict(summary),
     }
 }
 
-/// Returns a text such as `passed: 3 of 3 thresholds hold, but ran 30% of the planned iterations`.
-fn final_verdict(summary: &Summary) -> String {
-    let mut verdict = outcome_text(summary);
-    if let Some(explanation) = explanation(summary) {
-        verdict += &format!(": {explanation}");
+/// Such as `passed: 3 of 3 thresholds hold, but ran 30% of the planned iterations`.
+fn final_verdict(summary: &Summary) -> LastLine {
+    let mut line = LastLine::new(outcome_text(summary));
+    if !summary.verdict().has_failed() {
+        line.add(explanation(summary));
+        line.add_reasons(warnings(summary));
+        return line;
     }
+    line.add_reasons(explanation(summary));
     if is_incomplete_with_results(summary) {
-        verdict += &format!("; {}", remaining_results_text(summary));
+        line.add(remaining_results(summary));
     }
-    if summary.verdict().has_failed()
-        && is_stress_test(summary)
-        && let Some(held) = held_load_text(summary.steps())
-    {
-        verdict += &format!("; {held}");
-    }
-    if let Some(warnings) = warnings_text(summary) {
-        let separator = if summary.verdict().has_failed() { "; " } else { ", but " };
-        verdict += &format!("{separator}{warnings}");
-    }
-    if let Some(advice) = accept_advice(&summary.findings) {
-        verdict += &format!("; {advice}");
-    }
-    verdict
+    let held = held_load_text(summary.steps()).filter(|_| is_stress_test(summary));
+    line.add(held.map(|text| Clause::remark(Rank::High, text)));
+    line.add(warnings(summary));
+    line.add(accept_advice(&summary.findings).map(|text| Clause::remark(Rank::High, text)));
+    line
 }
 
 /// Returns a text such as `passed`, `failed with exit code 107`, or `incomplete, exit code 78`.
@@ -76,14 +86,16 @@ fn outcome_text(summary: &Summary) -> String {
 }
 
 /// `5 of 6 runners have a result; based on those, 3 of 3 thresholds hold`
-fn remaining_results_text(summary: &Summary) -> String {
+fn remaining_results(summary: &Summary) -> Vec<Clause> {
     let results = summary.finished_runners();
     let have = if results == 1 { "has" } else { "have" };
     let text = format!("{results} of {} {have} a result", counted(summary.wanted, "runner"));
-    match passed_thresholds_text(summary) {
-        Some(thresholds) => format!("{text}; based on those, {thresholds}"),
-        None => text,
-    }
+    let thresholds = passed_thresholds_text(summary);
+    let mut clauses = vec![Clause::remark(Rank::High, text)];
+    clauses.extend(
+        thresholds.map(|held| Clause::remark(Rank::Spare, format!("based on those, {held}"))),
+    );
+    clauses
 }
 
 /// Whether some runners were missing, lost or late, but at least one reported its result.
@@ -97,33 +109,63 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
     is_incomplete && is_about_runners && summary.complete_results() > 0
 }
 
-/// For a failed run, why it failed, such as `p(95) of http_req_duration is 612ms, not <500ms`. For any other run, how
-/// many thresholds passed. None if there is nothing to say.
-pub(crate) fn explanation(summary: &Summary) -> Option<String> {
+/// For a failed run, why it failed, such as `pay's p(95) is 612ms, not <500ms`. For any other run, how many thresholds
+/// passed. Empty if there is nothing to say.
+pub(crate) fn explanation(summary: &Summary) -> Vec<Clause> {
     let Some(deciding) = summary.deciding_finding() else {
-        if summary.has_excuse_at_limit() {
-            return held_load_text(summary.steps());
-        }
-        return passed_thresholds_text(summary).or_else(|| passed_runners_text(summary));
+        let (rank, text) = if summary.has_excuse_at_limit() {
+            (Rank::Essential, held_load_text(summary.steps()))
+        } else {
+            (
+                Rank::Spare,
+                passed_thresholds_text(summary).or_else(|| passed_runners_text(summary)),
+            )
+        };
+        return Vec::from_iter(text.map(|text| Clause::new(Joint::Detail, rank, text)));
     };
-    if summary.verdict().reason() == ExitReason::ThresholdFailed
-        && let Some(text) = failed_metric_text(summary)
-    {
-        return Some(text);
+    let failures = failed_measurements(summary, |_| true);
+    if !failures.is_empty() {
+        return failures;
     }
     match deciding {
         Finding::EarlierStage(earlier) => {
-            Some(earlier_stage_text(summary, summary.earlier_stage(earlier)))
+            let earlier = summary.earlier_stage(earlier);
+            blame(earlier_stage_text(summary, earlier), explanation(earlier))
         }
-        _ => problem_text(summary, cause(summary, deciding)),
+        _ => Vec::from_iter(problem(summary, cause(summary, deciding))),
     }
 }
 
-fn problem_text(summary: &Summary, problem: &Finding) -> Option<String> {
-    let line = line_of(summary, problem, Some(summary.verdict().exit_code()));
+/// The part of the [`explanation`] that a command cannot ignore.
+pub(crate) fn failed_gates(summary: &Summary) -> Vec<Clause> {
+    let is_gate =
+        |finding: &Finding| finding.fails_gate() || matches!(finding, Finding::Stopped(_));
+    let mut failures = failed_measurements(summary, is_gate);
+    failures.retain(|clause| clause.joint == Joint::Failure);
+    failures
+}
+
+/// Puts `beginning` before the `causes` of another result's failure, which has told them in full.
+pub(crate) fn blame(beginning: String, causes: Vec<Clause>) -> Vec<Clause> {
+    let mut causes = causes.into_iter();
+    let first = match causes.next() {
+        Some(cause) => format!("{beginning}: {}", cause.text),
+        None => beginning,
+    };
+    let all = [Clause::failure(first)].into_iter().chain(causes);
+    all.map(Clause::listed).collect()
+}
+
+fn problem(summary: &Summary, finding: &Finding) -> Option<Clause> {
+    let known_code = Some(summary.verdict().exit_code());
+    let whole = line_of(summary, finding, None)?;
+    let is_listed = problems(summary).contains(&whole);
     // If a runner gave only its exit code, at least name the runner.
-    line.or_else(|| line_of(summary, problem, None))
-        .map(shortened)
+    let mut text = line_of(summary, finding, known_code).unwrap_or(whole);
+    if text.chars().count() > MAX_LENGTH_WITH_NODES {
+        text = line_without_nodes(summary, finding, known_code).unwrap_or(text);
+    }
+    Some(Clause { is_listed, ..Clause::failure(text) })
 }
 
 /// If a stage failed only because its runners did, their own problem says more, such as an error in the script.
@@ -164,7 +206,7 @@ pub(crate) fn problem_in_verdict(summary: &Summary) -> Option<String> {
     line_of(summary, cause, None).filter(|_| verdict(summary).contains(&in_verdict))
 }
 
-/// `stage search failed: 2 of 3 thresholds failed`
+/// `stage search failed, so the main test did not run`
 fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
     let mut text = format!("stage {} failed", earlier.stage);
     if summary.start_at.is_none() {
@@ -175,11 +217,7 @@ fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
             text += &format!(", so {stage} did not run");
         }
     }
-    if let Some(why) = explanation(earlier) {
-        format!("{text}: {why}")
-    } else {
-        text
-    }
+    text
 }
 
 /// A pod without an agent goes through its stages by itself, and may send their whole load.
@@ -224,80 +262,91 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
     }
 }
 
-/// Describes the measurements that failed the run: `--stop-if-missed`, its thresholds, `--baseline-fail` and `--min-load`. None if they
-/// all passed.
-fn failed_metric_text(summary: &Summary) -> Option<String> {
+/// The measurements that failed the run: `--stop-if-missed`, its thresholds, `--baseline-fail` and `--min-load`. Empty if
+/// they are not the reason for its exit code.
+fn failed_measurements(summary: &Summary, is_wanted: fn(&Finding) -> bool) -> Vec<Clause> {
+    if summary.verdict().reason() != ExitReason::ThresholdFailed {
+        return Vec::new();
+    }
+    let names = TestNames::for_stage(summary);
+    let findings = || summary.findings.iter().filter(|finding| is_wanted(finding));
     let mut thresholds = Vec::new();
     let mut loads = Vec::new();
     let mut sums = Vec::new();
     let mut reasons = Vec::new();
-    for finding in &summary.findings {
+    for finding in findings() {
         match finding {
-            Finding::Stopped(stop) => reasons.push(stop.to_string()),
+            Finding::Stopped(_) => reasons.extend(problem(summary, finding)),
             Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
             Finding::MissedBySum { is_ignored: false, .. } => sums.push(finding),
             Finding::LoadTooSmall(part) => loads.push(part),
             _ => {}
         }
     }
-    match (summary.measured(), &thresholds[..]) {
-        (None, _) | (_, []) => reasons.extend(missed_in_runners_text(summary)),
-        (Some(measured), [only]) => reasons.push(failed_threshold_text(measured, only)),
-        (Some(measured), _) => reasons.push(failed_thresholds_text(measured, &thresholds)),
-    }
-    reasons.extend(
-        sums.first()
-            .and_then(|missed| problem_text(summary, missed)),
-    );
-    reasons.extend(held_by_sum_text(summary));
-    reasons.extend(failed_gate_text(&summary.differences));
+    reasons.extend(match (summary.measured(), &thresholds[..]) {
+        (None, _) | (_, []) => missed_in_runners(summary, findings()),
+        (Some(measured), [only]) => {
+            Some(Clause::failure(failed_threshold_text(measured, only, &names)))
+        }
+        (Some(measured), several) => {
+            Some(Clause::failure(failed_thresholds_text(measured, several, &names)))
+        }
+    });
+    reasons.extend(sums.first().and_then(|missed| problem(summary, missed)));
+    reasons.extend(held_by_sum(summary, &names).into_iter().flatten());
+    reasons.extend(failed_gate_text(&summary.differences, &names).map(Clause::failure));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
     {
-        reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
+        let percent = number_text(100.0 * required_share);
+        reasons.push(Clause::failure(format!("{}, not {percent}%", load_text(part))));
     }
-    let without_value = summary
-        .findings
-        .iter()
-        .find(|finding| matches!(finding, Finding::NotEvaluated(..)));
-    reasons.extend(
-        without_value
-            .and_then(|finding| line_of(summary, finding, None))
-            .map(shortened),
-    );
-    (!reasons.is_empty()).then(|| reasons.join("; "))
+    let without_value = findings().find(|finding| {
+        matches!(
+            finding,
+            Finding::NotEvaluated(..) | Finding::Comparison(ComparisonFinding::NotEvaluated(_))
+        )
+    });
+    reasons.extend(without_value.and_then(|finding| problem(summary, finding)));
+    reasons
 }
 
 /// For a threshold that has no value over all runners: with `--start-only`, or if it aborted the test in only one of them.
-fn missed_in_runners_text(summary: &Summary) -> Option<String> {
+fn missed_in_runners<'a>(
+    summary: &Summary,
+    mut findings: impl Iterator<Item = &'a Finding>,
+) -> Option<Clause> {
     // A stop ends all runners.
     if summary.stop().is_some() {
         return None;
     }
     let is_missed = |finding: &&Finding| matches!(finding, Finding::Runner(_, of_runner) if of_runner.blames_target());
-    let missed = summary.findings.iter().find(is_missed)?;
-    problem_text(summary, missed)
+    problem(summary, findings.find(is_missed)?)
 }
 
 /// For the lower limits that runners with `--split --start-only` have missed only because each has a share of the load.
-fn held_by_sum_text(summary: &Summary) -> Option<String> {
+fn held_by_sum(summary: &Summary, names: &TestNames) -> Option<[Clause; 2]> {
     let thresholds = summary.counted()?.thresholds.iter();
-    let names: Vec<_> = thresholds
+    let held: Vec<_> = thresholds
         .filter(|threshold| threshold.held_by_sum)
-        .map(|threshold| public_metric(&threshold.name()))
+        .map(|threshold| names.threshold(&threshold.name()))
         .collect();
-    Some(format!(
-        "{} holds for the sum of the runners, but each k6 judges only its share: write the limit for one runner, or \
-         drop --start-only",
-        first_and_count(&names, "more threshold")?
-    ))
+    let doubt =
+        format!("{} holds for the sum of the runners", first_and_count(&held, "more threshold")?);
+    let advice =
+        "each k6 judges only its share: write the limit for one runner, or drop --start-only";
+    Some([Clause::remark(Rank::High, doubt), Clause::new(Joint::But, Rank::Low, advice)])
 }
 
-/// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.
+/// Returns a text such as `2 of 3 thresholds failed, on checks, pay`. `failed` must not be empty.
 ///
 /// If the test has several scripts and only one of them failed, the text names that script and counts only its
 /// thresholds: `checkout: 2 of 3 thresholds failed`.
-fn failed_thresholds_text(measured: &MeasuredStage, failed: &[&Threshold]) -> String {
+fn failed_thresholds_text(
+    measured: &MeasuredStage,
+    failed: &[&Threshold],
+    names: &TestNames,
+) -> String {
     let first = failed[0];
     let are_of_same_script = failed.iter().all(|other| other.script == first.script);
     let total = if are_of_same_script {
@@ -305,41 +354,52 @@ fn failed_thresholds_text(measured: &MeasuredStage, failed: &[&Threshold]) -> St
     } else {
         measured.thresholds.len()
     };
-    let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
     let metrics: BTreeSet<_> = failed
         .iter()
-        .map(|threshold| public_metric(&threshold.metric))
+        .map(|threshold| names.metric(&threshold.metric))
         .collect();
-    let names: Vec<_> = metrics.into_iter().collect();
-    text += &shortened(format!(", on {}", names.join(", ")));
+    let text = format!(
+        "{} of {} failed, on {}",
+        failed.len(),
+        counted(total, "threshold"),
+        metrics_text(&metrics)
+    );
     if are_of_same_script { first.with_script(&text) } else { text }
 }
 
-fn shortened(problem: String) -> String {
-    if problem.chars().count() <= MAX_PROBLEM_LENGTH {
-        return problem;
+/// `browse, checks, login and 3 more`
+fn metrics_text(metrics: &BTreeSet<String>) -> String {
+    let mut named = Vec::new();
+    for metric in metrics {
+        named.push(metric.as_str());
+        if named.len() > 1 && named.join(", ").chars().count() > MAX_LENGTH_OF_METRICS {
+            named.pop();
+            return format!("{} and {} more", named.join(", "), metrics.len() - named.len());
+        }
     }
-    let beginning: String = problem.chars().take(MAX_PROBLEM_LENGTH).collect();
-    format!("{beginning}…")
+    named.join(", ")
 }
 
-/// Returns a text such as `p(95) of http_req_duration is 612ms, not <500ms`. With several scripts, it starts with the
-/// script's name.
-fn failed_threshold_text(measured: &MeasuredStage, threshold: &Threshold) -> String {
+/// Returns a text such as `pay's p(95) is 612ms, not <500ms`. With several scripts, it starts with the script's name.
+fn failed_threshold_text(
+    measured: &MeasuredStage,
+    threshold: &Threshold,
+    names: &TestNames,
+) -> String {
     let Threshold { metric, statistic, condition, limit, .. } = threshold;
     // With several scripts, these are the metrics of the threshold's own script.
     let merged = measured.merged_for(threshold);
     let value_text = merged.format(metric, statistic, threshold.judged_value);
     let limit_text = merged.format(metric, statistic, *limit);
-    let name = public_metric(metric);
+    let name = names.value(metric, statistic);
     let text = if value_text == limit_text {
         // Rounding hides the difference: 1503 and 1500 are both `1.5s`. Show the exact numbers instead.
-        format!("{statistic} of {name} is {}, not {condition}", threshold.judged_value)
+        format!("{name} is {}, not {condition}", threshold.judged_value)
     } else {
         // Keep only the `<` of a condition such as `<500`, so that the number can be shown with its unit.
         let is_operator_char = |char: char| "<>=!".contains(char);
         let operator = condition.trim_end_matches(|char: char| !is_operator_char(char));
-        format!("{statistic} of {name} is {value_text}, not {operator}{limit_text}")
+        format!("{name} is {value_text}, not {operator}{limit_text}")
     };
     threshold.with_script(&text)
 }
@@ -456,6 +516,104 @@ mod tests {
                 .push(fixtures::many_failed(results::Attempted::Checks, 5, 9));
             assert!(verdict(&summary).ends_with(ending), "{}", verdict(&summary));
         }
+    }
+
+    /// Each of these metrics has missed a threshold.
+    fn missed(names: &[String]) -> Summary {
+        let trend = metrics(json!({"p(95)<500": true}))["steps"].take();
+        let all = names.iter().map(|name| (name.clone(), trend.clone()));
+        let runner = fixtures::finished("a", 99, Value::Object(all.collect()));
+        fixtures::summary(&fixtures::outcome(vec![runner]))
+    }
+
+    fn time_of(tag: &str) -> String {
+        format!("http_req_duration{{{tag}}}")
+    }
+
+    #[test]
+    fn a_test_has_its_own_name_unless_two_would_look_alike() {
+        let many: Vec<_> = (10..30)
+            .map(|number| format!("scenario:order_{number}"))
+            .collect();
+        for (tags, expected) in [
+            (vec!["scenario:pay"], "99: pay's p(95) is 1000, not <500"),
+            (vec!["scenario:pay", "name:search"], "failed, on pay, search"),
+            (
+                vec!["scenario:pay", "name:pay"],
+                "on http_req_duration{name:pay}, http_req_duration{scenario:pay}",
+            ),
+            (many.iter().map(String::as_str).collect(), "order_15, order_16 and 13 more"),
+        ] {
+            let names: Vec<_> = tags.into_iter().map(time_of).collect();
+            let text = verdict(&missed(&names));
+            assert!(text.ends_with(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn any_findings_fit_after_the_failure_and_the_files_have_the_rest() {
+        let all = fixtures::findings().into_iter();
+        let mut warnings: Vec<_> = all
+            .filter(|(_finding, severity)| *severity == results::Severity::Warning)
+            .map(|(finding, _severity)| finding)
+            .collect();
+        for _ in 0..warnings.len() {
+            warnings.rotate_left(1);
+            let mut summary = missed(&[time_of("scenario:pay")]);
+            summary.findings.extend(warnings.iter().cloned());
+            let line = fitted_verdict(&summary);
+            assert!(format!("✗ {}", line.text).chars().count() <= 200, "{}", line.text);
+            assert!(
+                line.text
+                    .starts_with("failed with exit code 99: pay's p(95) is 1000, not <500; ")
+            );
+            assert!(line.text.ends_with(" more findings"), "{}", line.text);
+            let notes = crate::json::render(&summary)["tminus"]["notes"].take();
+            let document = crate::run_document::document(&summary, &crate::TargetParts::default());
+            assert!(!line.above.is_empty());
+            for above in &line.above {
+                assert!(
+                    notes
+                        .as_array()
+                        .unwrap()
+                        .contains(&above.text.as_str().into())
+                );
+                assert!(document.lines.iter().any(|line| line.text == above.text));
+            }
+        }
+    }
+
+    #[test]
+    fn a_doubt_gets_the_room_before_the_symptoms() {
+        let mut summary = missed(&[time_of("scenario:pay")]);
+        summary.findings.extend([
+            fixtures::many_failed(results::Attempted::Checks, 500_000, 900_000),
+            Finding::SkippedScenarios(vec!["nightly_import_of_the_catalogue".to_owned()]),
+            Finding::Exceptions { count: 400_000, are_all_counted: true },
+            Finding::Runner("a".into(), RunnerFinding::Overloaded { lag_seconds: 9 }),
+        ]);
+        assert_eq!(
+            verdict(&summary),
+            "failed with exit code 99: pay's p(95) is 1000, not <500; 500000 of 900000 checks failed, and --skip-first \
+             left out all of nightly_import_of_the_catalogue, and a runner was overloaded; 1 more finding"
+        );
+    }
+
+    #[test]
+    fn the_names_of_nodes_leave_room_for_the_reason() {
+        let runners = ["a", "b", "c"].map(|name| model::RunnerState {
+            node: Some(format!("gke-production-default-pool-8f3a2b1c-x9z{name}")),
+            ..fixtures::not_started(name, 107, "the script needs users.csv")
+        });
+        let mut outcome = fixtures::outcome(runners.into());
+        outcome.plan = None;
+        outcome.error = Some(model::Error::Impossible);
+        let summary = fixtures::summary(&outcome);
+        assert_eq!(
+            verdict(&summary),
+            "failed with exit code 107: 3 runners: did not start: the script needs users.csv"
+        );
+        assert_eq!(problem_in_verdict(&summary), None);
     }
 
     #[test]

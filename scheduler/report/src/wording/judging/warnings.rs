@@ -5,14 +5,16 @@ use model::LostFiles;
 use program::units::counted;
 use protocol::checks;
 use results::{
-    Attempted, ExitReason, Failures, Finding, RunnerFinding, Severity, StageNumbers, Summary,
-    Trouble, Verdict,
+    Attempted, ComparisonFinding, ExitReason, Failures, Finding, RunnerFinding, Severity,
+    StageNumbers, Summary, Trouble, Verdict,
 };
 
+use crate::wording::common::last_line::{Clause, Joint, Rank, joined};
 use crate::wording::common::phrases::{
     first_and_count, load_text, options_not_applied_text, shown_count, with_name,
 };
-use crate::wording::common::request_names::{public_metric, public_name};
+use crate::wording::common::request_names::public_name;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::common::values::date_text;
 use crate::wording::comparing::comparison_warning;
 use crate::wording::load::counted_text::silence_text;
@@ -29,31 +31,76 @@ const MAX_LOST_FILES: usize = 5;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
+    let warnings = warnings(summary);
+    (!warnings.is_empty()).then(|| joined(&warnings))
+}
+
+/// An accepted loss comes first, because it is why the run has passed.
+pub fn warnings(summary: &Summary) -> Vec<Clause> {
     let is_explained_by_steps = is_stress_test(summary);
-    let mut texts = Vec::new();
-    for finding in &summary.findings {
+    let has_failed = summary.verdict().has_failed();
+    let joint = if has_failed { Joint::Warning } else { Joint::But };
+    let mut findings: Vec<_> = summary.findings.iter().collect();
+    findings.sort_by_key(|finding| {
+        !matches!(finding, Finding::Comparison(ComparisonFinding::Accepted { .. }))
+    });
+    let mut warnings: Vec<Clause> = Vec::new();
+    for finding in findings {
         // Several runners can have the same one.
         if finding.severity() == Severity::Warning
             && !repeats_burst(summary, finding)
             && !(is_explained_by_steps && finding.is_symptom())
             && let Some(text) = warning_text(summary, finding)
-            && !texts.contains(&text)
+            && !warnings.iter().any(|known| known.text == text)
         {
-            texts.push(text);
+            let rank = if has_failed && !casts_doubt(finding) {
+                Rank::Low
+            } else {
+                Rank::High
+            };
+            warnings.push(Clause { joint, rank, text, is_listed: has_own_line(finding) });
         }
     }
     // A line above says it too, so it is only needed if it may be why the verdict is not green.
-    let has_other_reason = texts.len() > 1 || summary.verdict().has_failed();
+    let has_other_reason = warnings.len() > 1 || has_failed;
     if has_other_reason && !may_follow_from_lack_of_cpu(summary) {
-        texts.retain(|text| text != SHORT_OF_CPU);
+        warnings.retain(|warning| warning.text != SHORT_OF_CPU);
     }
     // A runner can drop iterations before it counts as short of CPU. A green verdict stays without a "but".
     let is_green = summary.verdict() == Verdict::Passed;
-    let names_shortage = texts.iter().any(|text| text == SHORT_OF_CPU);
+    let names_shortage = warnings.iter().any(|warning| warning.text == SHORT_OF_CPU);
     if may_follow_from_lack_of_cpu(summary) && !is_green && !names_shortage {
-        texts.extend(near_cpu_limit_text(&summary.runners));
+        let near_limit = near_cpu_limit_text(&summary.runners);
+        warnings.extend(near_limit.map(|text| Clause::new(joint, Rank::High, text)));
     }
-    (!texts.is_empty()).then(|| texts.join(", and "))
+    warnings
+}
+
+/// Whether a failure beside this warning may not be the fault of the build under test.
+fn casts_doubt(finding: &Finding) -> bool {
+    match finding {
+        Finding::Comparison(finding) => matches!(finding, ComparisonFinding::OtherLoad { .. }),
+        Finding::Runner(..)
+        | Finding::OldResult(_)
+        | Finding::TooManyRunners(_)
+        | Finding::ClocksApart(_)
+        | Finding::TargetDisrupted => true,
+        _ => false,
+    }
+}
+
+/// Whether a note or an event says all that its warning does.
+fn has_own_line(finding: &Finding) -> bool {
+    matches!(
+        finding,
+        Finding::Runner(..)
+            | Finding::Event(_)
+            | Finding::Stuck(_)
+            | Finding::LoadIncomplete(_)
+            | Finding::UnreadableLogs { .. }
+            | Finding::SkippedScenarios(_)
+            | Finding::OptionsNotApplied { .. }
+    )
 }
 
 /// Whether the verdict names a missed threshold, or missing iterations.
@@ -117,6 +164,7 @@ fn repeats_burst(summary: &Summary, finding: &Finding) -> bool {
 // Without a wildcard, a new finding does not compile until it has words here, or is listed as no warning.
 #[deny(clippy::wildcard_enum_match_arm)]
 pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
+    let names = || TestNames::for_stage(summary);
     Some(match finding {
         Finding::EarlierStage(stage) => {
             let earlier = summary.earlier_stage(stage);
@@ -132,26 +180,24 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::ClocksApart(apart) => clocks_apart_text(apart, &summary.runners),
         Finding::IgnoredThreshold(threshold) => {
-            let metric = public_metric(&threshold.metric);
-            let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
-            format!("{name} failed, which the command ignores")
+            format!("{} failed, which the command ignores", names().threshold(&threshold.name()))
         }
         Finding::MissedBySum { threshold, .. } => {
-            format!("{} failed, which the command ignores", public_metric(threshold))
+            format!("{} failed, which the command ignores", names().threshold(threshold))
         }
-        Finding::MissedAfterPeak(names) => missed_after_peak_text(names),
+        Finding::MissedAfterPeak(thresholds) => missed_after_peak_text(thresholds, &names()),
         Finding::DecidedBySum(threshold) => {
-            format!("each runner alone missed {}", public_metric(&threshold.name()))
+            format!("each runner alone missed {}", names().threshold(&threshold.name()))
         }
         Finding::NoSamples(thresholds) => match &thresholds[..] {
             [only] => with_name(
                 only.script.as_deref(),
-                format!("{} has no samples", public_metric(&only.metric)),
+                format!("{} has no samples", names().metric(&only.metric)),
             ),
             _ => format!("{} thresholds have no samples", thresholds.len()),
         },
         Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
-        Finding::Comparison(finding) => comparison_warning(finding)?,
+        Finding::Comparison(finding) => comparison_warning(finding, &names())?,
         Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
         // A line above says it too, and a failed verdict is about its reason.
         Finding::Stuck(count) if !summary.verdict().has_failed() => {
@@ -166,8 +212,8 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::ManyFailed(failures) => many_failed_text(summary, failures)?,
         Finding::Event(_) => event_warning(summary)?,
         Finding::Runner(_, finding) => runner_warning(summary, finding)?,
-        Finding::SkippedScenarios(names) => {
-            format!("--skip-first left out all of {}", names.join(", "))
+        Finding::SkippedScenarios(scenarios) => {
+            format!("--skip-first left out all of {}", scenarios.join(", "))
         }
         Finding::ManyDropped { work, planned, is_exact, weakest } => {
             many_dropped_text(*work, *planned, *is_exact, weakest.as_ref())
@@ -229,12 +275,15 @@ fn lost_files_text(lost: &LostFiles) -> String {
     format!("{names} did not come back from the pods")
 }
 
-fn missed_after_peak_text(thresholds: &[String]) -> String {
-    let names: Vec<_> = thresholds.iter().map(|name| public_metric(name)).collect();
-    let was = if names.len() == 1 { "was" } else { "were" };
+fn missed_after_peak_text(thresholds: &[String], names: &TestNames) -> String {
+    let missed: Vec<_> = thresholds
+        .iter()
+        .map(|name| names.threshold(name))
+        .collect();
+    let was = if missed.len() == 1 { "was" } else { "were" };
     format!(
         "{} {was} missed only after the peak (a recovery or a final check needs its own threshold)",
-        names.join(" and ")
+        missed.join(" and ")
     )
 }
 

@@ -4,7 +4,7 @@ use program::units::{clock_text, counted, number_text, percent_text};
 use record::{Step, StepDoubt, Threshold, ThresholdVerdict};
 use results::{LimitRange, LoadLimit, LoadMeasure, TurningPoints};
 
-use crate::wording::common::request_names::public_metric;
+use crate::wording::common::test_names::TestNames;
 use crate::wording::common::values::rounded_text;
 
 /// `30 iter./s`, `48→54 VUs` or `15 VUs + 33 iter./s`
@@ -87,13 +87,17 @@ fn next_load_text(step: &Step, previous: &Step) -> String {
 }
 
 /// `checks rate>0.99 held at 30 iter./s, and was missed at 45.` None if there is nothing to say of any load.
-pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
+pub fn steps_sentence(
+    steps: &[Step],
+    thresholds: &[Threshold],
+    names: &TestNames,
+) -> Option<String> {
     let points = TurningPoints::from_steps(steps)?;
     let held = points.highest_held.map(|position| &steps[position]);
     let mut sentences = Vec::new();
     match points.missed {
-        Some(missed) => sentences.extend(miss_text(steps, points, &steps[missed])),
-        None => sentences.extend(held.and_then(held_text)),
+        Some(missed) => sentences.extend(miss_text(steps, points, &steps[missed], names)),
+        None => sentences.extend(held.and_then(|step| held_text(step, names))),
     }
     if let Some(doubted) = points.doubted.map(|position| &steps[position])
         && (doubted.has_given_way() || !sentences.is_empty())
@@ -101,8 +105,10 @@ pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String
         sentences.extend(doubt_text(doubted));
     }
     sentences.extend(range_text(steps));
-    sentences
-        .extend(unjudged_text(thresholds).or_else(|| missed_elsewhere_text(steps, thresholds)));
+    sentences.extend(
+        unjudged_text(thresholds, names)
+            .or_else(|| missed_elsewhere_text(steps, thresholds, names)),
+    );
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
@@ -129,19 +135,24 @@ fn range_text(steps: &[Step]) -> Option<String> {
     }
 }
 
-fn held_text(step: &Step) -> Option<String> {
+fn held_text(step: &Step, names: &TestNames) -> Option<String> {
     let (first, others) = step.held.split_first()?;
-    let first_name = public_metric(first);
-    let names = match others {
+    let first_name = names.threshold(first);
+    let held = match others {
         [] => first_name,
-        [second] => format!("{first_name} and {}", public_metric(second)),
+        [second] => format!("{first_name} and {}", names.threshold(second)),
         _ => format!("{first_name} and {}", counted(others.len(), "more threshold")),
     };
-    Some(format!("{names} held at {}.", step_load_text(step)))
+    Some(format!("{held} held at {}.", step_load_text(step)))
 }
 
 /// Follows the threshold that gave way first in the `missed` step.
-fn miss_text(steps: &[Step], points: TurningPoints, missed: &Step) -> Option<String> {
+fn miss_text(
+    steps: &[Step],
+    points: TurningPoints,
+    missed: &Step,
+    names: &TestNames,
+) -> Option<String> {
     let threshold = missed.missed.first()?;
     let step_at = |position: Option<usize>| Some(&steps[position?]);
     let highest_held = step_at(points.highest_held);
@@ -172,8 +183,9 @@ fn miss_text(steps: &[Step], points: TurningPoints, missed: &Step) -> Option<Str
     if let [_, .., last] = &mut clauses[..] {
         last.insert_str(0, "and ");
     }
-    let text = format!("{} {}.", public_metric(threshold), clauses.join(", "));
-    match highest_held.filter(|_| held.is_none()).and_then(held_text) {
+    let text = format!("{} {}.", names.threshold(threshold), clauses.join(", "));
+    let held_by_others = highest_held.filter(|_| held.is_none());
+    match held_by_others.and_then(|step| held_text(step, names)) {
         Some(of_others) => Some(format!("{of_others} {text}")),
         None => Some(text),
     }
@@ -200,25 +212,32 @@ fn doubt_text(step: &Step) -> Option<String> {
 }
 
 /// Names a threshold that fails the test, but cannot judge the steps.
-fn unjudged_text(thresholds: &[Threshold]) -> Option<String> {
+fn unjudged_text(thresholds: &[Threshold], names: &TestNames) -> Option<String> {
     let failed = thresholds
         .iter()
         .find(|threshold| threshold.has_failed_at_unknown_time())?;
-    let name = public_metric(&failed.name());
+    let name = names.threshold(&failed.name());
     Some(format!(
         "No step has a ✓, because {name} failed, and is known only for the whole test."
     ))
 }
 
 /// Names a threshold that fails the test, if no step is missed.
-fn missed_elsewhere_text(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
+fn missed_elsewhere_text(
+    steps: &[Step],
+    thresholds: &[Threshold],
+    names: &TestNames,
+) -> Option<String> {
     if steps.iter().any(|step| step.holds == Some(false)) {
         return None;
     }
     let failed = thresholds
         .iter()
         .find(|it| it.verdict == ThresholdVerdict::Failed)?;
-    Some(format!("{} failed, but in none of these steps.", public_metric(&failed.name())))
+    Some(format!(
+        "{} failed, but in none of these steps.",
+        names.threshold(&failed.name())
+    ))
 }
 
 #[cfg(test)]
@@ -272,7 +291,7 @@ mod tests {
                 "held at 0→1 iter./s, was missed at 1→9, and held again from 0:20.",
             ),
         ] {
-            let sentence = steps_sentence(&steps(marks), &[]);
+            let sentence = steps_sentence(&steps(marks), &[], &TestNames::default());
             assert_eq!(sentence, Some(format!("a med<50 {expected}")), "{marks}");
         }
     }
@@ -299,10 +318,26 @@ mod tests {
             let runner = fixtures::with_tallies(runner, 1, |_metric, _second| vec![1.0]);
             let summary = fixtures::summary(&fixtures::outcome(vec![runner]));
             assert_eq!(
-                steps_sentence(&steps(marks), &fixtures::measured(&summary).thresholds).as_deref(),
+                steps_sentence(
+                    &steps(marks),
+                    &fixtures::measured(&summary).thresholds,
+                    &TestNames::default()
+                )
+                .as_deref(),
                 Some(expected)
             );
         }
+    }
+
+    #[test]
+    fn the_sentence_calls_a_scenarios_time_by_its_name() {
+        let mut steps = steps("✓1 ✗2");
+        steps[0].held = vec!["http_req_duration{scenario:pay} p(95)<500".to_owned()];
+        steps[1].missed = steps[0].held.clone();
+        assert_eq!(
+            steps_sentence(&steps, &[], &TestNames::default()).as_deref(),
+            Some("pay's p(95)<500 held at 1 iter./s, and was missed at 2.")
+        );
     }
 
     #[test]

@@ -6,7 +6,7 @@ use program::units::{duration_text, number_text};
 use record::{Threshold, ThresholdCourse};
 use results::{LimitedMetric, MeasuredStage, Summary, limit};
 
-use crate::wording::common::request_names::public_metric;
+use crate::wording::common::test_names::TestNames;
 
 /// The times at which the threshold was missed, in seconds after the start.
 pub fn misses(
@@ -27,9 +27,9 @@ pub fn misses(
 
 /// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, `failed requests exceeded 1%`, or
 /// `checks rate>0.99 was missed`
-pub fn exceeded_text(threshold: &Threshold) -> String {
+pub fn exceeded_text(threshold: &Threshold, names: &TestNames) -> String {
     let Some(limit) = limit(threshold) else {
-        return format!("{} was missed", public_metric(&threshold.name()));
+        return format!("{} was missed", names.threshold(&threshold.name()));
     };
     let statistic = &threshold.statistic;
     let duration = duration_text(limit.value());
@@ -37,8 +37,8 @@ pub fn exceeded_text(threshold: &Threshold) -> String {
         LimitedMetric::Latency { request: None, .. } => {
             format!("{statistic} exceeded {duration}")
         }
-        LimitedMetric::Latency { request: Some(name), .. } => {
-            format!("{statistic} of {name} exceeded {duration}")
+        LimitedMetric::Latency { request: Some(_), .. } => {
+            format!("{} exceeded {duration}", names.value(&threshold.metric, statistic))
         }
         LimitedMetric::FailedShare => {
             format!("failed requests exceeded {}%", number_text(100.0 * limit.value()))
