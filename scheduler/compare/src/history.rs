@@ -11,6 +11,7 @@ mod judged_numbers;
 mod loads;
 mod past_run;
 mod plans;
+mod runner_limit;
 #[cfg(test)]
 mod seeded_tests;
 mod shared_history;
@@ -44,6 +45,7 @@ pub use columns::{Cell, Column};
 pub(crate) use loads::tests as load_tests;
 pub use loads::{LoadOutcome, LoadRow, LoadRun, Loads, Peak};
 pub use past_run::{PastRun, RunStatus, RunnerCount};
+pub use runner_limit::runners_may_be_limit;
 pub use shared_history::answer_test;
 pub use shifts::Shift;
 

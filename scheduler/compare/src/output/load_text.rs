@@ -5,9 +5,12 @@ use protocol::clean::clean_text;
 use protocol::{Condition, tags_of_metric, without_tags};
 use record::summary_file::Shortfall;
 use report::wording::common::request_names::public_metric;
+use results::RunnerResource;
 
 use super::history_text::{cell_text, short_build_text, shortage_text};
-use crate::history::{Build, LoadOutcome, LoadRow, LoadRun, Loads, PastRun, Peak};
+use crate::history::{
+    Build, LoadOutcome, LoadRow, LoadRun, Loads, PastRun, Peak, runners_may_be_limit,
+};
 use crate::values::basis::limited_statistic;
 
 /// The page gives each kind its own look.
@@ -82,7 +85,12 @@ fn miss_in_build<'a>(loads: &Loads<'a>, position: usize) -> Vec<Phrase<'a>> {
     let latest = loads.rows[position].latest();
     let mut text = format!(", {}", miss_text(loads, position).unwrap_or_default());
     if let Some(shortage) = shortage_text(latest.run) {
-        text += &format!("; a runner was {shortage}, so the runners may be the limit");
+        if runners_may_be_limit(&latest.run.file) {
+            text += &format!("; a runner was {shortage}, so the runners may be the limit");
+        } else if latest.run.lacked_resources() != [RunnerResource::Cpu] {
+            // Without ports or files, requests fail.
+            text += &format!("; a runner was {shortage}");
+        }
     }
     let mut phrases = Vec::from(when(latest));
     phrases.push(Phrase::Plain(text));
@@ -227,6 +235,10 @@ mod tests {
                 format!(
                     "{held}. At 64/s, in build 3, {missed}; a runner was short of CPU, so the runners may be the limit."
                 ),
+            ),
+            (
+                "48m 48 64hc",
+                format!("{held}. At 64/s, in build 3, requests or iterations hung."),
             ),
             (
                 "32m 48m",
