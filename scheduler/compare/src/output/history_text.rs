@@ -230,14 +230,14 @@ pub fn no_change_sentence(tests: &[&TestHistory]) -> Option<String> {
         return None;
     }
     let start = if tests.iter().any(|test| test.has_several_plans()) {
-        "Between builds with the same plan, nothing"
+        "Between builds with the same plan, there is"
     } else {
-        "Nothing"
+        "There is"
     };
     Some(if tests.iter().any(|test| test.can_show_lasting_change()) {
-        format!("{start} has changed for good.")
+        format!("{start} no lasting change.")
     } else {
-        format!("{start} has changed for good so far, but that takes more builds to tell.")
+        format!("{start} no lasting change so far, but that takes more builds to tell.")
     })
 }
 

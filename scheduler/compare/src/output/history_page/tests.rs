@@ -310,7 +310,7 @@ fn a_loss_that_was_accepted_says_so() {
             .map(|line| Some(line.split_once("The loss was accepted")?.1))
             .collect();
         assert_eq!(ends, expected, "{changes}");
-        assert!(!page.contains("too early") && !page.contains("for good"), "{page}");
+        assert!(!page.contains("too early") && !page.contains("no lasting change"), "{page}");
     }
 }
 
@@ -459,7 +459,7 @@ fn only_its_row_says_that_a_plan_changed_and_a_loss_in_its_second_run_is_named()
     let head = text_in(&page, "header");
     assert!(!head.contains("Since") && !head.contains("says nothing"), "{head}");
     assert!(
-        head.contains("Between builds with the same plan, nothing has changed"),
+        head.contains("Between builds with the same plan, there is no lasting change"),
         "{head}"
     );
     assert!(page.contains("<span>plan changed (38 → 57 iterations/s)</span>"), "{page}");
