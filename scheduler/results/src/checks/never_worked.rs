@@ -27,21 +27,14 @@ pub(super) fn request_that_never_worked(
         if latencies.count() < MIN_SAMPLES_OF_NAME {
             continue;
         }
-        let Some(lowest_median) = lowest_median_if_always_missed(measured, name, course, is_rate)
-        else {
+        let request = Request { measured, name, course, is_rate };
+        let Some(lowest_median) = request.lowest_median_if_always_missed() else {
             continue;
         };
-        let (misses, bad_value) = if is_rate {
-            (requests.failed_by_name.get(name).copied().unwrap_or(0), 1.0 - good_value)
-        } else {
-            // What an overload adds to its time must not break an average.
-            (
-                rule.tally_of_latencies(latencies, requests.latency_range)
-                    .misses,
-                lowest_median,
-            )
-        };
-        let misses = misses.min(all.misses);
+        // What an overload adds to its time must not break an average.
+        let bad_value = if is_rate { 1.0 - good_value } else { lowest_median };
+        let misses = request.misses_in(&requests) as f64 * request.counted_share();
+        let misses = all.misses.min(misses.round() as u64);
         let mut alone = rule.tally(misses, bad_value);
         alone.add(rule.tally(all.samples.saturating_sub(misses), good_value));
         if rule.holds(alone) == Some(false) {
@@ -51,34 +44,68 @@ pub(super) fn request_that_never_worked(
     None
 }
 
-/// None if this request is in no step, or has worked in one.
-fn lowest_median_if_always_missed(
-    measured: &MeasuredStage,
-    name: &str,
-    course: &ThresholdCourse,
+/// The requests of one name, as a threshold judges them.
+struct Request<'a> {
+    measured: &'a MeasuredStage,
+    name: &'a str,
+    course: &'a ThresholdCourse,
     is_rate: bool,
-) -> Option<f64> {
-    let mut medians = Vec::new();
-    for step in &measured.steps {
-        let Some(&own @ StepRequests { requests, median, .. }) = step.by_request.get(name) else {
-            continue;
+}
+
+impl Request<'_> {
+    /// None if it is in no step, or has worked in one or before the first, as the logins of a quick ramp do.
+    fn lowest_median_if_always_missed(&self) -> Option<f64> {
+        let (first, _own) = self.steps().next()?;
+        let before = self.during(&(0..first.start));
+        let has_worked_before = before.by_name.get(self.name).is_some_and(|latencies| {
+            !are_most(self.misses_in(&before) as f64 / latencies.count() as f64)
+        });
+        let has_missed = |(_seconds, own): (_, StepRequests)| {
+            if self.is_rate {
+                are_most(own.failed_share())
+            } else {
+                !self.course.rule.allows(own.median)
+            }
         };
-        let has_missed = if is_rate {
-            are_most(own.failed_share())
-        } else {
-            !course.rule.allows(median)
-        };
-        // A threshold with tags, or on checks, may be about other requests. It then has too few misses in a light step.
-        let misses = course
-            .tallies
-            .sum(&(step.from as usize..step.to as usize))
-            .misses;
-        if !has_missed || !are_most(misses as f64 / requests as f64) {
-            return None;
-        }
-        medians.push(median);
+        let medians = self.steps().map(|(_seconds, own)| own.median);
+        medians
+            .reduce(f64::min)
+            .filter(|_| !has_worked_before && self.steps().all(has_missed))
     }
-    medians.into_iter().reduce(f64::min)
+
+    /// The largest share of its misses that can be the threshold's. One with tags, or on checks, may be about other
+    /// requests, and then has fewer misses in a light step.
+    fn counted_share(&self) -> f64 {
+        let share_in = |(seconds, _own)| {
+            let own = self.misses_in(&self.during(&seconds));
+            (own > 0).then(|| self.course.tallies.sum(&seconds).misses as f64 / own as f64)
+        };
+        let share = self.steps().filter_map(share_in).fold(1.0, f64::min);
+        if are_most(share) { share } else { 0.0 }
+    }
+
+    /// The seconds of each step that has any, and what they measured.
+    fn steps(&self) -> impl Iterator<Item = (Range<usize>, StepRequests)> {
+        self.measured.steps.iter().filter_map(|step| {
+            Some((step.from as usize..step.to as usize, *step.by_request.get(self.name)?))
+        })
+    }
+
+    fn during(&self, seconds: &Range<usize>) -> Interval {
+        sum_of(&self.measured.merged.live_metrics.timeline, seconds)
+    }
+
+    fn misses_in(&self, requests: &Interval) -> u64 {
+        if self.is_rate {
+            return requests.failed_by_name.get(self.name).copied().unwrap_or(0);
+        }
+        requests.by_name.get(self.name).map_or(0, |latencies| {
+            self.course
+                .rule
+                .tally_of_latencies(latencies, requests.latency_range)
+                .misses
+        })
+    }
 }
 
 /// Adds up the intervals that lie wholly inside these seconds.
@@ -106,10 +133,21 @@ mod tests {
     /// In each of three steps, `browse` has 100 requests, which all miss in the last. `pay`: its requests and its misses
     /// in each step. A metric with the tag `name` has only that request's samples.
     fn never_working(metric: &str, expression: &str, pay: [(u64, u64); 3]) -> Option<String> {
+        never_working_with(metric, expression, pay, 0, 0)
+    }
+
+    /// `stray`: the misses of `browse` in each light step. `first_step`: the earlier ones are no steps.
+    fn never_working_with(
+        metric: &str,
+        expression: &str,
+        pay: [(u64, u64); 3],
+        stray: u64,
+        first_step: usize,
+    ) -> Option<String> {
         let samples = |second: usize| {
             let mut samples = Vec::new();
             if second.is_multiple_of(10) {
-                let browse = (100, if second == 20 { 100 } else { 0 });
+                let browse = (100, if second == 20 { 100 } else { stray });
                 for (name, (requests, misses)) in [("browse", browse), ("pay", pay[second / 10])] {
                     samples.extend((0..requests).map(|number| (name, number < misses)));
                 }
@@ -156,6 +194,7 @@ mod tests {
                 .timeline
                 .add(step.from as usize, &interval);
         }
+        measured.steps.drain(..first_step);
         request_that_never_worked(measured, &measured.thresholds[0], &(0..usize::MAX))
     }
 
@@ -179,6 +218,26 @@ mod tests {
                 assert_eq!(found.as_deref(), is_found.then_some("pay"), "{case}: {expression}");
             }
         }
+    }
+
+    #[test]
+    fn a_request_may_have_worked_before_its_first_step() {
+        for (metric, expression) in
+            [("http_req_failed", "rate<0.05"), ("http_req_duration", "p(95)<500")]
+        {
+            for (misses, is_found) in [(0, false), (6, true)] {
+                let found =
+                    never_working_with(metric, expression, [(6, misses), (0, 0), (40, 40)], 0, 1);
+                assert_eq!(found.is_some(), is_found, "{metric} {misses}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_stray_misses_of_other_requests_are_not_its_own() {
+        let found =
+            never_working_with("http_req_duration{name:browse}", "p(95)<500", [(7, 7); 3], 4, 0);
+        assert_eq!(found, None);
     }
 
     #[test]
