@@ -228,11 +228,13 @@ fn margin_in_small_test(value: &Value, earlier: &[&Value]) -> Option<Margin> {
     (is_main_percentile(value) && earlier.iter().all(has_moved)).then_some(margin)
 }
 
-/// One cold run must not hide a large loss from the next ten, so this is held only against their median and their noise.
+/// One cold run must not hide a large loss from the next ten. If several were as slow, the tail varies that much.
 fn has_tail_jumped(value: &Value, before: &EarlierValues) -> bool {
     let time = without_slowest(value);
+    let is_as_slow = |old: &&f64| **old > time || !Margin::SMALL_TAIL.separates(time, **old);
     is_main_percentile(value)
         && before.all.len() >= ENOUGH_RUNS
+        && before.all.iter().filter(is_as_slow).count() <= 1
         && time > before.median
         && before.is_beyond_noise(time)
         && Margin::JUMP.separates(time, before.median)

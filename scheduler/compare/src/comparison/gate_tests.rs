@@ -477,6 +477,9 @@ fn one_cold_run_does_not_blind_the_gate_of_a_small_test() {
         (&[900.0, 110.0, 110.0], 219.0, AMBER),
         (&[900.0, 40.0, 40.0], 139.0, AMBER),
         (&[900.0, 110.0], 1100.0, AMBER),
+        (&[900.0, 400.0, 110.0, 110.0, 110.0], 1100.0, RED),
+        // Its tail varies that much.
+        (&[110.0, 1000.0, 110.0, 1100.0, 110.0], 1100.0, AMBER),
         // It is within their noise.
         (&[900.0, 110.0, 400.0], 1100.0, AMBER),
     ] {
