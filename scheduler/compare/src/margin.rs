@@ -30,7 +30,7 @@ const CHANCE_OF_ROOT: f64 = 1.5;
 
 /// A small test has too few attempts to get beyond chance. If one side has no failures, this many on the other side
 /// count anyway, provided that they are more than `LARGE_SHARE` of the attempts.
-const SEVERAL_FAILURES: f64 = 3.0;
+pub const SEVERAL_FAILURES: f64 = 3.0;
 const LARGE_SHARE: f64 = 0.05;
 
 /// A value has changed if one side is at least `factor` times the other, and the sides are at least `distance` apart.

@@ -208,7 +208,8 @@ fn differs_by_chance(now: &Value, earlier: &[&Value], fewest_samples: f64) -> bo
         share * attempts
     };
     let before: Vec<_> = earlier.iter().copied().map(failures).collect();
-    is_chance(failures(now), &before, attempts)
+    // Several hangs after none count, however small their share is.
+    is_chance(failures(now), &before, if is_of_hangs { 0.0 } else { attempts })
 }
 
 /// For a value with too few samples for its own margin. A small test has little else than its main percentile and its rate

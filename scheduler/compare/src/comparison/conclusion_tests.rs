@@ -428,6 +428,12 @@ fn two_overloads_may_leave_any_number_of_iterations_hanging() {
     };
     check(&run(100), &run(300), Same, "");
     check(&run(0), &run(300), Worse, "hung iterations");
+
+    // An earlier run's long pause hides no hang.
+    let read = |stuck| RunRecord::parse(run(stuck).to_string().into(), Path::new("a")).unwrap();
+    let before = [0, 1, 0].map(|stuck| Baseline::from_history(read(stuck)));
+    let rows = compare(&read(300), &before.to_vec().into(), Some(0.1)).differences;
+    assert!(rows.iter().any(|row| row.fails));
 }
 
 #[test]

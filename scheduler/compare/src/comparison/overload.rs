@@ -3,11 +3,12 @@
 use protocol::{Protocol, without_tags};
 use record::outage::FAR_MORE_FAILURES;
 use record::{MANY_FAILED_REQUESTS, Meaning, RunRecord};
-use results::{GateExcuse, Topic};
+use results::{EarlierValues, GateExcuse, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
 use crate::ending::RunEnding;
 use crate::limits::StressTest;
+use crate::margin::SEVERAL_FAILURES;
 use crate::runs::lasting_gains::LastingGains;
 use crate::values::Role;
 use crate::values::failure_values::failed_requests;
@@ -33,7 +34,7 @@ pub fn weigh_overload(
         match value.now.name.topic {
             Topic::Downtime => has_one_side_stayed_down(now, &earlier),
             // How many hang depends on the overshoot.
-            Topic::Hangs => value.is_zero_on_one_side(),
+            Topic::Hangs => value.is_zero_on_one_side() || has_had_only_pauses(&value.before),
             Topic::HeldLoad => weigh_held_load(value, now, &earlier).is_some(),
             _ => true,
         }
@@ -72,6 +73,11 @@ fn comes_with(loss: &ComparedValue, gain: &ComparedValue) -> bool {
     } else {
         loss.now.name.topic == Topic::HighestLoad && gain.now.name.topic == Topic::HeldLoad
     }
+}
+
+/// A run with a long pause or two passes the gate, and must not blind it for the next ten.
+fn has_had_only_pauses(hung: &EarlierValues) -> bool {
+    hung.lowest == 0.0 && hung.highest < SEVERAL_FAILURES
 }
 
 fn has_one_side_stayed_down(now: &RunRecord, before: &[&RunRecord]) -> bool {
