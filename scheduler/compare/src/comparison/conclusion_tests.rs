@@ -382,21 +382,21 @@ fn a_target_that_stays_down_after_an_overload_is_worse() {
 
 #[test]
 fn the_load_after_the_last_step_shows_whether_the_target_has_recovered() {
-    // The steps end at 20 s. Each further second has a letter: `o` is one success, `f` six failures, `s` the same beside
-    // one success, and `-` no request.
-    let run = |failing_from: usize, after: &str| {
-        let mut counts: Vec<_> = (0..20)
-            .map(|second| (40, if second < failing_from { 0 } else { 40 }))
-            .collect();
-        counts.extend(after.chars().map(|letter| match letter {
-            'o' => (1, 0),
-            'f' => (6, 6),
-            's' => (7, 6),
-            _ => (0, 0),
+    // The steps end at 20 s. Each second from 15 s on has a letter: `O` is 40 successes, `o` one, `f` six failures, `t` six
+    // timeouts after 6 s, `s` six failures beside one success, and `-` no request.
+    let run = |seconds: &str| {
+        let mut counts = vec![(40, 0, 20); 15];
+        counts.extend(seconds.replace(' ', "").chars().map(|letter| match letter {
+            'O' => (40, 0, 20),
+            'o' => (1, 0, 20),
+            'f' => (6, 6, 20),
+            't' => (6, 6, 6000),
+            's' => (7, 6, 20),
+            _ => (0, 0, 0),
         }));
         // teardown()
-        counts.push((9, 0));
-        let second = |(second, (requests, failed))| json!({"second": second, "requests": requests, "failed": failed});
+        counts.push((9, 0, 20));
+        let second = |(second, (requests, failed, time))| json!({"second": second, "requests": requests, "failed": failed, "med": time});
         let mut run = stress("✓8-8:8 ✗40-40:20", 100);
         run["tminus"]["overTime"] = counts.into_iter().enumerate().map(second).collect();
         run["tminus"]["requests"] = json!({"step": 1, "counts": []});
@@ -405,17 +405,25 @@ fn the_load_after_the_last_step_shows_whether_the_target_has_recovered() {
         run
     };
     for (now, change, fact) in [
-        (run(20, "ffffffff"), Worse, "downtime"),
-        (run(20, "offfffsf"), Worse, "downtime"),
-        (run(15, "ffffffff"), Worse, "downtime"),
+        ("OOOOO ffffffff", Worse, "downtime"),
+        ("OOOOO offfffsf", Worse, "downtime"),
+        ("fffff ffffffff", Worse, "downtime"),
+        // Another service goes on answering a background load.
+        ("sssss oooooooo", Worse, "downtime"),
+        ("sssss ssoooooo", Worse, "downtime"),
+        ("sssss OOOOOOOO", Same, ""),
         // The peak's timeouts end after it.
-        (run(20, "ffffffoo"), Same, ""),
-        (run(15, "fff-o-o-"), Same, ""),
+        ("OOOOO ffffffoo", Same, ""),
+        ("fffff fff-o-o-", Same, ""),
+        ("OOOOO tttttttt", Same, ""),
         // Nothing asks the target any more.
-        (run(18, "--------"), Same, ""),
+        ("OOOff --------", Same, ""),
     ] {
-        check(&run(20, "oooooooo"), &now, change, fact);
+        check(&run("OOOOO oooooooo"), &run(now), change, fact);
     }
+    // The last scenario always fails.
+    check(&run("OOOOO ffffffff"), &run("fffff ffffffff"), Worse, "downtime");
+    check(&run("OOOOO ffffffff"), &run("OOOOO ooffffff"), Same, "");
 }
 
 #[test]

@@ -81,9 +81,14 @@ fn has_had_only_pauses(hung: &EarlierValues) -> bool {
 }
 
 fn has_one_side_stayed_down(now: &RunRecord, before: &[&RunRecord]) -> bool {
-    let ending = RunEnding::from_run(now);
-    let mut earlier = before.iter().map(|run| RunEnding::from_run(run));
-    earlier.all(|old| old.has_outlived(ending) || ending.has_outlived(old))
+    // A last scenario that fails in every run must not hide a target that is down before it.
+    [RunEnding::from_run, RunEnding::of_steps]
+        .iter()
+        .any(|ending_of| {
+            let ending = ending_of(now);
+            let mut earlier = before.iter().map(|run| ending_of(run));
+            earlier.all(|old| old.has_outlived(ending) || ending.has_outlived(old))
+        })
 }
 
 /// The load has changed only if the limits lie apart. None if other thresholds make "held" mean something else.
