@@ -8,7 +8,8 @@ use super::{Owner, TestId};
 /// For a name that is nothing but the number.
 const UNNAMED: &str = "build";
 
-/// A name that another build has too, such as `load-100` in build 100, only happens to have the number.
+/// A name that another build has too, such as `load-100` in build 100, only happens to have the number. So does one
+/// whose build also has the name without it.
 pub fn remove_build_numbers(tests: &mut [&mut TestId]) {
     let mut builds_by_owner: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for test in &*tests {
@@ -18,7 +19,13 @@ pub fn remove_build_numbers(tests: &mut [&mut TestId]) {
     for test in tests {
         let is_of_one_build = builds_by_owner[&test.owner].len() == 1;
         let number = test.build_number.as_deref().filter(|_| is_of_one_build);
-        test.owner_without_number = number.and_then(|number| without_number(&test.owner, number));
+        let is_in_same_build = |owner: &Owner| {
+            builds_by_owner
+                .get(owner)
+                .is_some_and(|builds| builds.contains(&test.build_number))
+        };
+        let shortened = number.and_then(|number| without_number(&test.owner, number));
+        test.owner_without_number = shortened.filter(|owner| !is_in_same_build(owner));
     }
 }
 
@@ -107,6 +114,7 @@ mod tests {
             ("load-100@99 load-100@100", true),
             ("load@99 load-100@99 load-100@100", false),
             ("load@99 load-100@ load-100@100", false),
+            ("load@1 load@2 load-2@2", false),
         ] {
             let mut tests: Vec<_> = words.split(' ').map(run).collect();
             // A history knows one more run each time.
