@@ -48,6 +48,15 @@ function faultsOfFocus(area) {
     });
 }
 
+// Each row's cells by their headings, with the signs that the styles add.
+function rowsOf(area) {
+    const [headings, ...rows] = area.querySelectorAll('tr');
+    const heading = (cell) => (cell.matches('.remarks') ? 'remarks' : headings.cells[cell.cellIndex]?.textContent);
+    const sign = (mark) => (mark && getComputedStyle(mark, '::after').content.match(/"(.*)"/)?.[1]) ?? '';
+    const entry = (cell) => [heading(cell), cell.textContent + sign(cell.querySelector('mark'))];
+    return rows.map((row) => Object.fromEntries([...row.cells].map(entry)));
+}
+
 async function inspect(area) {
     const faults = area.tabIndex === 0 ? [] : ['the keyboard cannot reach it'];
     const unseen = new Set(area.querySelectorAll('td'));
@@ -61,7 +70,7 @@ async function inspect(area) {
     faults.push(...[...unseen].map((cell) => `${cell.textContent} is never shown`));
     faults.push(...(await faultsAtTheEnd(area)), ...faultsOfFocus(area));
     const isLong = area.querySelector('table').offsetHeight > innerHeight;
-    return { title: area.ariaLabel, scrolls: hiddenWidth > 0, isLong, faults: [...new Set(faults)] };
+    return { title: area.ariaLabel, scrolls: hiddenWidth > 0, isLong, rows: rowsOf(area), faults: [...new Set(faults)] };
 }
 
 addEventListener('load', async () => {

@@ -8,6 +8,8 @@ mod changes;
 mod columns;
 mod gains;
 mod judged_numbers;
+mod largest_moves;
+mod load_rise;
 mod loads;
 mod past_run;
 mod plans;
@@ -17,6 +19,7 @@ mod seeded_tests;
 mod shared_history;
 mod shifts;
 mod stored_runs;
+mod time_thresholds;
 
 use std::collections::BTreeSet;
 use std::{io, ptr};
@@ -40,7 +43,8 @@ pub use build_table::{BuildTable, TestHistory};
 pub use builds::{Build, StoredBuilds};
 pub use capacity::PlannedLoad;
 pub use changes::BuildChange;
-pub use columns::{Cell, Column};
+pub use columns::{Cell, Column, CsvPart};
+pub use load_rise::{LoadRise, TimeRise};
 #[cfg(test)]
 pub(crate) use loads::tests as load_tests;
 pub use loads::{LoadOutcome, LoadRow, LoadRun, Loads, Peak};

@@ -197,7 +197,7 @@ fn a_slower_scenario_is_named_once(mode: Mode) {
         "{output}"
     );
     let page = pipeline.read("history/history.html");
-    assert!(page.contains("median of http_req_duration{scenario:pay}"), "{page}");
+    assert!(page.contains(">pay median<"), "{page}");
     assert!(!page.contains("median of GET till"), "{page}");
     assert!(pipeline.read("out/junit.xml").contains("till"));
 }

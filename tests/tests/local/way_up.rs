@@ -32,7 +32,11 @@ fn the_page_begins_with_the_highest_load_that_held(mode: Mode) {
     };
     let log = build(1, "RATE=1 PAY=1", 0);
     assert!(!log.contains("/s held"), "{log}");
-    build(2, "RATE=2 PAY=1", 0);
+    let log = build(2, "RATE=2 PAY=1", 0);
+    assert!(
+        log.contains("\n  From 4/s to 8/s, no test's time rose by more than 1ms.\n"),
+        "{log}"
+    );
 
     // A slowdown fails the gate, but the load has held. No busy machine makes another time 100 times as long.
     let log = build(3, "RATE=2 PAY=400 --baseline-fail 10000%", 99);
@@ -42,10 +46,12 @@ fn the_page_begins_with_the_highest_load_that_held(mode: Mode) {
     // An outage passes, because no threshold is about failures.
     let log = build(4, "RATE=2 PAY=1 ANSWER=refused", 0);
     let outage = "but at that load, in build 4, many requests or checks failed";
-    assert!(log.contains(&format!("{held}, {outage}")), "{log}");
+    assert!(log.contains(&format!("{held}, {outage}")) && !log.contains("From 4/s"), "{log}");
 
     build(5, "RATE=2 PAY=1", 0);
-    build(6, "RATE=3 PAY=1540", 99);
+    let log = build(6, "RATE=3 PAY=1540", 99);
+    let rise = "From 8/s to 12/s, p(95) of wait{scenario:pay} rose from 1ms to 1.54s, and the other did not";
+    assert!(log.contains(&format!("with 2 runners.\n  {rise}.\n")), "{log}");
 
     let page = local.directory.path().join("history/history.html");
     inspect(&page, 400);
@@ -59,4 +65,14 @@ fn the_page_begins_with_the_highest_load_that_held(mode: Mode) {
     let counts: Vec<_> = lines.filter(|line| line.starts_with("held in")).collect();
     assert_eq!(counts, ["held in 0 of 1", "held in 3 of 4", "held in 1 of 1"], "{text}");
     assert!(text.contains("Times by load") && !text.contains("says nothing"), "{text}");
+    assert!(text.contains(rise), "{text}");
+
+    let log = build(7, "RATE=1 PAY=1540", 99);
+    assert!(log.contains("build 5, with 2 runners, but at 4/s, in build 7, wait{"), "{log}");
+    let csv = fs::read_to_string(page.with_extension("csv")).unwrap();
+    let outcomes: Vec<_> = csv
+        .lines()
+        .filter_map(|line| line.rsplit(',').nth(1))
+        .collect();
+    assert_eq!(outcomes, ["load held", "yes", "yes", "yes", "no", "yes", "no", "no"]);
 }

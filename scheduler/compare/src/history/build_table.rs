@@ -2,16 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use record::Meaning;
+
 use super::PastRun;
 use super::builds::Build;
 use super::changes::{BuildChange, changes};
-use super::columns::{Column, columns};
+use super::columns::{Column, FurtherValues, columns};
+use super::largest_moves::{Move, largest_moves};
 use super::plans::Plan;
 use super::shifts::SHORTEST_LASTING_HISTORY;
+use super::time_thresholds::time_thresholds;
 use crate::values::ValueName;
 
 /// `history.csv` has all.
 const BUILDS_ON_PAGE: usize = 60;
+/// If a build has thresholds on more times than these, only the medians that have moved get a column.
+const MAX_MEDIANS: usize = 20;
 
 pub struct BuildTable<'a> {
     /// Oldest first, and not empty. Elsewhere, a build is its position in here.
@@ -26,32 +32,53 @@ pub struct TestHistory<'a> {
     pub columns: Vec<Column>,
     /// Newest first. Empty for a warm-up, and unless the table is for the page.
     pub changes: Vec<BuildChange>,
+    /// By build. Empty in the same cases.
+    moves: BTreeMap<usize, Vec<Move>>,
     plans: Vec<Plan<'a>>,
 }
 
 impl<'a> BuildTable<'a> {
     /// `shifted`: further values that get a column in each test that has them.
     pub fn new(builds: &'a [Build<'a>], shifted: &BTreeSet<&ValueName>) -> Self {
+        let further = FurtherValues {
+            has_failures_of_gate: true,
+            has_all_medians: has_room_for_medians(builds),
+            moved: BTreeSet::new(),
+            shifted: shifted.clone(),
+        };
         let mut tests: Vec<_> = runs_by_test(builds)
             .into_iter()
-            .map(|runs| TestHistory::new(runs, shifted))
+            .map(|runs| TestHistory::new(runs, &further))
             .collect();
         tests.sort_by_key(|test| test.last_run().is_warm_up());
         Self { builds, tests }
     }
 
-    /// The last builds, with what has changed in them. Each value that a change names gets a column.
+    /// The last builds, with what has changed in them. Their largest gains and losses get a column, and so does each value
+    /// that a change names.
     pub fn for_page(all: &'a [Build<'a>]) -> Self {
-        let mut table =
-            Self::new(&all[all.len().saturating_sub(BUILDS_ON_PAGE)..], &BTreeSet::new());
+        let mut table = Self::new(builds_on_page(all), &BTreeSet::new());
+        let has_all_medians = has_room_for_medians(all);
         for test in table
             .tests
             .iter_mut()
             .filter(|test| !test.last_run().is_warm_up())
         {
             test.changes = changes(&test.plans, &test.columns);
+            test.moves = largest_moves(&test.plans);
             let shifts = test.changes.iter().flat_map(|change| &change.shifts);
-            test.columns = columns(&test.plans, &shifts.map(|shift| &shift.value.name).collect());
+            let further = FurtherValues {
+                has_failures_of_gate: false,
+                has_all_medians,
+                moved: test
+                    .moves
+                    .values()
+                    .flatten()
+                    .map(|moved| &moved.name)
+                    .collect(),
+                shifted: shifts.map(|shift| &shift.value.name).collect(),
+            };
+            test.columns = columns(&test.plans, &further);
         }
         table
     }
@@ -61,10 +88,32 @@ impl<'a> BuildTable<'a> {
     }
 }
 
+fn builds_on_page<'a, 'b>(all: &'b [Build<'a>]) -> &'b [Build<'a>] {
+    &all[all.len().saturating_sub(BUILDS_ON_PAGE)..]
+}
+
+/// The page and the CSV get the same answer.
+fn has_room_for_medians(all: &[Build]) -> bool {
+    let limited_times = |run: &&PastRun| {
+        let metrics = time_thresholds(&run.file).map(|threshold| threshold.metric);
+        metrics.collect::<BTreeSet<_>>().len()
+    };
+    builds_on_page(all).iter().all(|build| {
+        let tests = build.runs.iter().filter(|run| !run.is_warm_up());
+        tests.map(limited_times).sum::<usize>() <= MAX_MEDIANS
+    })
+}
+
 impl<'a> TestHistory<'a> {
-    fn new(runs: BTreeMap<usize, &'a PastRun>, shifted: &BTreeSet<&ValueName>) -> Self {
+    fn new(runs: BTreeMap<usize, &'a PastRun>, further: &FurtherValues) -> Self {
         let plans = Plan::for_all_runs(runs.iter().map(|(build, run)| (*build, *run)));
-        Self { columns: columns(&plans, shifted), changes: Vec::new(), runs, plans }
+        Self {
+            columns: columns(&plans, further),
+            changes: Vec::new(),
+            moves: BTreeMap::new(),
+            runs,
+            plans,
+        }
     }
 
     pub fn last_run(&self) -> &'a PastRun {
@@ -72,17 +121,26 @@ impl<'a> TestHistory<'a> {
         run
     }
 
+    pub fn column(&self, name: &ValueName) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == *name)
+    }
+
+    pub fn largest_gain(&self, build: usize) -> Option<&Move> {
+        let mut moves = self.moves.get(&build)?.iter();
+        moves.find(|moved| moved.meaning == Meaning::Better)
+    }
+
     /// Those that the page has, in its order: the values of thresholds come first, and the figures of capacity last. A
-    /// median that has moved lies beside its metric's p(95).
-    pub fn columns_on_page(&self) -> Vec<&Column> {
+    /// further value lies beside the others of its metric, and a test's median beside its threshold's value.
+    fn columns_on_page(&self) -> Vec<&Column> {
         let on_page = self.columns.iter().filter(|column| column.is_on_page());
-        let (added, mut columns): (Vec<_>, Vec<_>) =
-            on_page.partition(|column| column.is_added_for_change());
+        let (added, mut columns): (Vec<_>, Vec<_>) = on_page.partition(|column| column.is_added());
         columns.sort_by_key(|column| !column.has_threshold);
         for column in added {
-            let of_same_metric = columns
-                .iter()
-                .rposition(|other| other.name.metric == column.name.metric);
+            let of_same_metric = columns.iter().rposition(|other| {
+                other.name.metric == column.name.metric
+                    && (other.has_threshold || !column.is_median_of_test)
+            });
             let position = match of_same_metric {
                 Some(neighbour) => neighbour + 1,
                 None => columns.partition_point(|other| !other.is_of_capacity()),
@@ -97,6 +155,21 @@ impl<'a> TestHistory<'a> {
         let mut columns = self.columns_on_page();
         columns.retain(|column| column.is_in_table() && !self.last_run().is_warm_up());
         columns
+    }
+
+    /// The columns of each chart: a value, and after that of a threshold on a time, its median.
+    pub fn charts(&self) -> Vec<Vec<&Column>> {
+        let on_page = self.columns_on_page().into_iter();
+        let (medians, others): (Vec<_>, Vec<_>) =
+            on_page.partition(|column| column.is_median_of_test);
+        let mut charts: Vec<_> = others.into_iter().map(|column| vec![column]).collect();
+        for median in medians {
+            let mut of_times = charts.iter_mut().filter(|chart| chart[0].is_limited_time());
+            if let Some(chart) = of_times.find(|chart| chart[0].name.metric == median.name.metric) {
+                chart.push(median);
+            }
+        }
+        charts
     }
 
     /// The run before its run in this build. None unless that had another plan.

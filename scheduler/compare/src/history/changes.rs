@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::clean::clean_text;
 use record::Meaning;
-use results::Topic;
 
 use super::PastRun;
 use super::columns::Column;
+use super::largest_moves::is_echo;
 use super::plans::Plan;
 use super::shifts::{Shift, shifts};
 use crate::values::same_times::{is_time_of_iterations, is_time_of_requests};
 use crate::values::{Role, Value, ValueName};
 
 /// The statistic that has a column speaks for its metric, unless another one has moved this many times as far.
-const WEIGHT_OF_COLUMN: f64 = 1.5;
+pub(super) const WEIGHT_OF_COLUMN: f64 = 1.5;
 
 /// The shifts that began in one build.
 #[derive(Debug)]
@@ -124,12 +124,9 @@ pub(super) fn shifts_of_plan(plan: &Plan) -> Vec<Shift> {
         .filter(|(_build, run, _values)| run.file.has_finished())
     {
         let is_outage = run.file.is_outage();
-        // These only repeat what other values say, or say how quickly everything failed.
-        let is_telling = |value: &Value| {
-            let is_repeated =
-                matches!(value.name.topic, Topic::Threshold | Topic::Answers | Topic::Outage);
-            !is_repeated && (value.role != Role::Time || !is_outage)
-        };
+        // The times of an outage say how quickly everything failed.
+        let is_telling =
+            |value: &Value| !is_echo(value) && (value.role != Role::Time || !is_outage);
         for value in values.into_iter().filter(is_telling) {
             by_name
                 .entry(value.name.clone())
@@ -176,7 +173,9 @@ fn worth_naming(all: &[Shift], columns: &[Column]) -> Vec<Shift> {
 /// A loss comes before a gain.
 fn keep_one_for_each_metric(shifts: &mut Vec<Shift>, columns: &[Column]) {
     let weight = |shift: &Shift| {
-        let has_column = columns.iter().any(|column| column.name == shift.value.name);
+        let has_column = columns
+            .iter()
+            .any(|column| column.name == shift.value.name && !column.is_added_as_median());
         if has_column {
             WEIGHT_OF_COLUMN * shift.size()
         } else {

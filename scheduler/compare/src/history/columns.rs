@@ -12,6 +12,7 @@ use results::{Quantity, Topic};
 use super::PastRun;
 use super::capacity::PEAKS;
 use super::plans::Plan;
+use super::time_thresholds::time_thresholds;
 use crate::margin::{MIN_FACTOR, Margin};
 use crate::values::{Value, ValueName};
 
@@ -27,6 +28,10 @@ pub struct Column {
     pub thresholds: Vec<String>,
     /// Whether any build has a threshold on it.
     pub has_threshold: bool,
+    /// Whether it is the median of a time that has a threshold on another statistic.
+    pub is_median_of_test: bool,
+    /// Whether it is a rate over the time of sending. A report has k6's own, over the whole test.
+    pub is_rate_while_sending: bool,
     /// Whether another column has the same samples in each build, as a scenario has those of its only request.
     is_repeated: bool,
     kind: ColumnKind,
@@ -59,13 +64,36 @@ enum ColumnKind {
     /// What a threshold saw, if that is not the value itself.
     Judged,
     FailedGate,
+    /// It is one of a build's largest gains or losses. The CSV has none.
+    Moved,
     /// A change names it.
     Shifted,
+    /// That of a time with a threshold.
+    Median,
 }
 
-/// In the order of the CSV. `shifted`: further values that get a column.
-pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
-    let mut by_name = choose_columns(plans, shifted);
+/// The CSV has one part of all tests before the next part of any.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CsvPart {
+    MainValuesAndThresholds,
+    FurtherValues,
+    Medians,
+}
+
+/// What gets a column besides the fixed ones.
+#[derive(Default)]
+pub struct FurtherValues<'a> {
+    /// Whether each value does that has failed the gate.
+    pub has_failures_of_gate: bool,
+    /// Whether the median of each time with a threshold does, and not only one that was better or worse.
+    pub has_all_medians: bool,
+    pub moved: BTreeSet<&'a ValueName>,
+    pub shifted: BTreeSet<&'a ValueName>,
+}
+
+/// In the order of the CSV.
+pub fn columns(plans: &[Plan], further: &FurtherValues) -> Vec<Column> {
+    let mut by_name = choose_columns(plans, further);
     let mut judged: BTreeMap<ValueName, Vec<_>> = BTreeMap::new();
     // The last plan is the one that was used last.
     for (build, run, values) in plans.iter().flat_map(Plan::values) {
@@ -82,6 +110,7 @@ pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
                 was_repeated && with_column.iter().any(|other| value.repeats(other));
             column.cells.insert(build, Cell::new(value, run));
             column.has_threshold |= !value.thresholds.is_empty();
+            column.is_rate_while_sending |= is_rate_while_sending(value, &run.file);
             if let Some(number) = other_judged_number(value, run) {
                 judged
                     .entry(value.name.clone())
@@ -103,24 +132,43 @@ pub fn columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> Vec<Column> {
         }
         columns.push(column);
     }
+    mark_medians_of_tests(&mut columns);
     columns.sort_by_key(|column| column.kind);
     columns
 }
 
+fn mark_medians_of_tests(columns: &mut [Column]) {
+    let limited: BTreeSet<_> = columns
+        .iter()
+        .filter(|column| column.is_limited_time() && column.name.statistic != "med")
+        .map(|column| column.name.metric.clone())
+        .collect();
+    for column in columns {
+        column.is_median_of_test = is_median(&column.name) && limited.contains(&column.name.metric);
+    }
+}
+
+fn is_median(name: &ValueName) -> bool {
+    name.topic == Topic::Total && name.statistic == "med"
+}
+
+fn is_rate_while_sending(value: &Value, run: &RunRecord) -> bool {
+    let own_rate = || run.metrics.value(&value.name.metric, "rate");
+    value.quantity == Quantity::Throughput && own_rate().is_some_and(|rate| rate != value.number)
+}
+
 /// They have no cells yet, because a value that only some builds limit has its cell in the others too.
-fn choose_columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> BTreeMap<ValueName, Column> {
+fn choose_columns(plans: &[Plan], further: &FurtherValues) -> BTreeMap<ValueName, Column> {
     let mut columns: BTreeMap<ValueName, Column> = BTreeMap::new();
     for (_build, run, values) in plans.iter().flat_map(Plan::values) {
         let main = MainValues::new(&values);
+        let limited_times = time_thresholds(&run.file)
+            .map(|threshold| threshold.metric)
+            .collect();
         for value in &values {
             let kind = main
                 .kind(value)
-                .or_else(|| {
-                    stored_row(value, run)
-                        .filter(|row| row.fails)
-                        .map(|_| ColumnKind::FailedGate)
-                })
-                .or_else(|| shifted.contains(&value.name).then_some(ColumnKind::Shifted));
+                .or_else(|| further.kind(value, run, &limited_times));
             match (kind, columns.get_mut(&value.name)) {
                 (None, _) => {}
                 (Some(kind), Some(column)) => column.kind = kind.min(column.kind),
@@ -134,6 +182,29 @@ fn choose_columns(plans: &[Plan], shifted: &BTreeSet<&ValueName>) -> BTreeMap<Va
         }
     }
     columns
+}
+
+impl FurtherValues<'_> {
+    /// `limited_times`: the metrics of the run's thresholds on times.
+    fn kind(
+        &self,
+        value: &Value,
+        run: &PastRun,
+        limited_times: &BTreeSet<&str>,
+    ) -> Option<ColumnKind> {
+        let name = &value.name;
+        let row = stored_row(value, run);
+        if self.has_failures_of_gate && row.is_some_and(|row| row.fails) {
+            Some(ColumnKind::FailedGate)
+        } else if self.moved.contains(name) {
+            Some(ColumnKind::Moved)
+        } else if self.shifted.contains(name) {
+            Some(ColumnKind::Shifted)
+        } else {
+            let is_of_test = is_median(name) && limited_times.contains(name.metric.as_str());
+            (is_of_test && (self.has_all_medians || row.is_some())).then_some(ColumnKind::Median)
+        }
+    }
 }
 
 fn capacity_columns(plans: &[Plan]) -> Vec<Column> {
@@ -165,7 +236,7 @@ fn other_judged_number(value: &Value, run: &PastRun) -> Option<f64> {
     ((judged - value.number).abs() > SAME_NUMBER * value.number.abs()).then_some(judged)
 }
 
-fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a DifferenceFields> {
+pub(super) fn stored_row<'a>(value: &Value, run: &'a PastRun) -> Option<&'a DifferenceFields> {
     let ValueName { metric, statistic, .. } = &value.name;
     let clean_metric = LazyCell::new(|| clean_text(metric));
     run.changed_rows.iter().find(|row| {
@@ -181,6 +252,8 @@ impl Column {
             cells: BTreeMap::new(),
             thresholds: Vec::new(),
             has_threshold: false,
+            is_median_of_test: false,
+            is_rate_while_sending: false,
             is_repeated: false,
             kind,
         }
@@ -208,28 +281,44 @@ impl Column {
         }
     }
 
-    /// Whether it follows the main values and the thresholds of all tests in the CSV.
-    pub fn is_at_end_of_csv(&self) -> bool {
-        self.kind > ColumnKind::Threshold
+    pub fn csv_part(&self) -> CsvPart {
+        if self.kind <= ColumnKind::Threshold {
+            CsvPart::MainValuesAndThresholds
+        } else if self.is_added_as_median() {
+            CsvPart::Medians
+        } else {
+            CsvPart::FurtherValues
+        }
     }
 
-    /// Whether it is a column only because its value has failed the gate, or a change names it.
-    pub fn is_added_for_change(&self) -> bool {
-        matches!(self.kind, ColumnKind::FailedGate | ColumnKind::Shifted)
+    /// Whether it is one of the [`FurtherValues`].
+    pub fn is_added(&self) -> bool {
+        self.kind >= ColumnKind::FailedGate
+    }
+
+    /// Whether it is a column only because its time has a threshold on another statistic.
+    pub fn is_added_as_median(&self) -> bool {
+        self.kind == ColumnKind::Median
     }
 
     pub fn is_of_capacity(&self) -> bool {
         matches!(self.kind, ColumnKind::Capacity(_))
     }
 
-    /// False if it only repeats another column. Also if only its threshold made it a column, and that has one of its own.
-    pub fn is_on_page(&self) -> bool {
-        self.has_threshold || (self.kind != ColumnKind::Threshold && !self.is_repeated)
+    pub fn is_limited_time(&self) -> bool {
+        self.has_threshold && self.unit == ValueUnit::Milliseconds
     }
 
-    /// A median that has merely moved has only a chart.
+    /// False if it only repeats another column. Also if only its threshold made it a column, and that has one of its own.
+    pub fn is_on_page(&self) -> bool {
+        self.has_threshold
+            || self.is_median_of_test
+            || (self.kind != ColumnKind::Threshold && !self.is_repeated)
+    }
+
+    /// A further value that only a change names has only a chart.
     pub fn is_in_table(&self) -> bool {
-        self.is_on_page() && !(self.kind == ColumnKind::Shifted && self.name.statistic == "med")
+        self.is_median_of_test || (self.is_on_page() && self.kind != ColumnKind::Shifted)
     }
 
     /// Whether it is the highest rate of requests, or the most CPU or memory that a runner has used.
@@ -282,7 +371,7 @@ impl Cell {
 }
 
 /// None for a threshold such as `p(95)>=0`, which only makes k6 export the value.
-pub(super) fn limit(expression: &str) -> Option<f64> {
+fn limit(expression: &str) -> Option<f64> {
     let condition = Condition::parse(expression)?;
     let always_holds =
         condition.holds(0.0) && condition.holds(f64::MAX) && condition.holds(condition.limit);

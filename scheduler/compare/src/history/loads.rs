@@ -1,27 +1,29 @@
 //! How far a test has come: the loads that it has run with, and which of them held.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ptr;
+use std::collections::BTreeMap;
+use std::{iter, ptr};
 
 use program::units::rounded;
 use record::RunRecord;
 use record::summary_file::Shortfall;
 
 use super::build_table::runs_by_test;
-use super::columns::{columns, limit};
+use super::columns::{FurtherValues, columns};
 use super::plans::{MAX_LOOK_BACK, Plan};
-use super::{Build, Column, PastRun, PlannedLoad};
+use super::time_thresholds::time_thresholds;
+use super::{Build, Column, LoadRise, PastRun, PlannedLoad};
 use crate::comparison::may_hide_failures;
 use crate::limits::has_limit;
 use crate::same_plan::may_have_same_load;
-use crate::values::basis::limited_statistic;
 
 /// The runs of one test in all stored builds, by their load.
 pub struct Loads<'a> {
     /// The highest first. Of those with one peak, the latest comes first.
     pub rows: Vec<LoadRow<'a>>,
-    /// The values of each row's latest run. A cell's key is the position of its row.
+    /// The values of each row's [shown run](Self::shown_run). A cell's key is the position of its row.
     pub columns: Vec<Column>,
+    /// The row of the highest load that has ever held, or was sent.
+    reached: Option<usize>,
     /// The test's last run, which may have had a load of another kind.
     last_run: &'a PastRun,
 }
@@ -52,7 +54,7 @@ pub struct LoadRun<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadOutcome {
     Held,
-    /// Nothing went wrong that is known, but the test has no threshold, or its failures are unknown.
+    /// Nothing went wrong that is known, but no threshold limits a time, or the test's failures are unknown.
     Sent,
     /// The first of its shortfalls.
     Missed(Shortfall),
@@ -68,6 +70,8 @@ pub struct HowFar {
     pub reached: Option<usize>,
     /// The row of the last build with that peak, if that build has not reached it.
     pub lost_since: Option<usize>,
+    /// The row of the last build that has missed a lower peak, unless a later build has reached as much.
+    pub lighter: Option<usize>,
     /// The row of the last build with a higher peak.
     pub higher: Option<usize>,
 }
@@ -92,36 +96,84 @@ impl<'a> Loads<'a> {
             }
         }
         let rows = rows(of_latest_kind_that_changed(planned)?);
-        let mut latest: Vec<_> = rows.iter().map(LoadRow::latest).enumerate().collect();
-        latest.sort_by_key(|(_row, latest)| latest.position);
-        let plans = Plan::for_all_runs(latest.into_iter().map(|(row, latest)| (row, latest.run)));
-        Some(Self { columns: columns(&plans, &BTreeSet::new()), rows, last_run })
+        let mut loads =
+            Self { reached: highest_reached(&rows), columns: Vec::new(), rows, last_run };
+        let mut shown: Vec<_> = (0..loads.rows.len())
+            .map(|row| (row, loads.shown_run(row)))
+            .collect();
+        shown.sort_by_key(|(_row, shown)| shown.position);
+        let plans = Plan::for_all_runs(shown.into_iter().map(|(row, shown)| (row, shown.run)));
+        loads.columns = columns(&plans, &FurtherValues::default());
+        Some(loads)
     }
 
     pub fn ends_with(&self, run: &PastRun) -> bool {
         ptr::eq(self.last_run, run)
     }
 
+    /// The latest run of the row at this position. But the highest load that was reached shows the last run that did so.
+    pub fn shown_run(&self, row: usize) -> &LoadRun<'a> {
+        let last_reached = self.rows[row].last_reached();
+        last_reached
+            .filter(|_| self.reached == Some(row))
+            .unwrap_or(self.rows[row].latest())
+    }
+
     pub fn how_far(&self) -> HowFar {
-        let rows = || self.rows.iter().enumerate();
-        let peak = rows()
-            .find(|(_position, row)| row.last_reached().is_some())
-            .map(|(_position, row)| row.peak);
-        let reached = rows()
-            .filter(|(_position, row)| Some(row.peak) == peak)
-            .max_by_key(|(_position, row)| row.last_reached().map(|run| run.position));
-        let latest_row_if = |is_wanted: &dyn Fn(Peak) -> bool| {
-            rows()
-                .filter(|(_position, row)| is_wanted(row.peak))
-                .max_by_key(|(_position, row)| row.latest().position)
-                .filter(|(_position, row)| !row.latest().outcome.has_reached_load())
-                .map(|(position, _row)| position)
+        let peak = self.reached.map(|row| self.rows[row].peak);
+        let latest_miss_if = |is_wanted: &dyn Fn(&LoadRow) -> bool| {
+            (0..self.rows.len())
+                .filter(|row| is_wanted(&self.rows[*row]))
+                .max_by_key(|row| self.rows[*row].latest().position)
+                .filter(|row| !self.rows[*row].latest().outcome.has_reached_load())
         };
         HowFar {
-            reached: reached.map(|(position, _row)| position),
-            lost_since: latest_row_if(&|other| Some(other) == peak),
-            higher: latest_row_if(&|other| Some(other) > peak),
+            reached: self.reached,
+            lost_since: latest_miss_if(&|row| Some(row.peak) == peak),
+            lighter: latest_miss_if(&|row| Some(row.peak) < peak && !self.is_made_up_for(row)),
+            higher: latest_miss_if(&|row| Some(row.peak) > peak),
         }
+    }
+
+    /// Whether its latest run, or a later one, has reached at least its load.
+    fn is_made_up_for(&self, row: &LoadRow) -> bool {
+        let heavy_enough = self.rows.iter().filter(|other| other.peak >= row.peak);
+        heavy_enough
+            .filter_map(LoadRow::last_reached)
+            .any(|run| run.position >= row.latest().position)
+    }
+
+    /// None unless this run has a higher load than the one before. Runs that did not finish do not count.
+    pub fn rise_in(&self, run: &PastRun) -> Option<LoadRise<'a>> {
+        let mut finished: Vec<_> = self
+            .rows
+            .iter()
+            .flat_map(|row| row.runs.iter().map(move |run| (row.peak, run)))
+            .filter(|(_peak, other)| other.outcome != LoadOutcome::Unfinished)
+            .collect();
+        let &(peak, own) = finished
+            .iter()
+            .find(|(_peak, other)| ptr::eq(other.run, run))?;
+        finished.retain(|(_peak, other)| other.position < own.position);
+        let (last_peak, _run) = finished
+            .iter()
+            .max_by_key(|(_peak, other)| other.position)?;
+        if *last_peak >= peak {
+            return None;
+        }
+        // The other mode has other times, and those of an outage say how quickly everything failed.
+        finished.retain(|(other_peak, LoadRun { run: other, .. })| {
+            let has_same_mode = other.file.is_start_only() == run.file.is_start_only();
+            *other_peak < peak && has_same_mode && !other.file.is_outage()
+        });
+        let &(lower_peak, _run) = finished.first()?;
+        finished.retain(|(other_peak, _run)| *other_peak == lower_peak);
+        let (_peak, before) = finished
+            .iter()
+            .max_by_key(|(_peak, other)| other.position)?;
+        let rise = LoadRise::new((lower_peak, before.run), (peak, own.run))?;
+        // Failures are quick, so it is no good news then that no time rose.
+        (rise.largest.is_some() || own.outcome.has_reached_load()).then_some(rise)
     }
 }
 
@@ -163,6 +215,21 @@ fn rows(runs: Vec<(Peak, LoadRun)>) -> Vec<LoadRow> {
     rows
 }
 
+/// Of several rows with that peak, the one that has reached it last.
+fn highest_reached(rows: &[LoadRow]) -> Option<usize> {
+    let peak = rows.iter().find(|row| row.last_reached().is_some())?.peak;
+    (0..rows.len())
+        .filter(|row| rows[*row].peak == peak)
+        .max_by_key(|row| rows[*row].last_reached().map(|run| run.position))
+}
+
+impl LoadRun<'_> {
+    /// Its values, each with one cell.
+    pub fn columns(&self) -> Vec<Column> {
+        columns(&Plan::for_all_runs(iter::once((0, self.run))), &FurtherValues::default())
+    }
+}
+
 impl<'a> LoadRow<'a> {
     pub fn latest(&self) -> &LoadRun<'a> {
         &self.runs[self.runs.len() - 1]
@@ -196,12 +263,12 @@ impl Peak {
 }
 
 impl LoadOutcome {
-    fn new(run: &RunRecord) -> Self {
+    pub fn new(run: &RunRecord) -> Self {
         match run.shortfalls().first() {
             _ if !run.has_run_to_end() => Self::Unfinished,
             Some(shortfall) => Self::Missed(*shortfall),
             None if has_limit(run) => Self::GaveWay,
-            None if has_any_limit(run) && !may_hide_failures(run) => Self::Held,
+            None if has_limit_on_time(run) && !may_hide_failures(run) => Self::Held,
             None => Self::Sent,
         }
     }
@@ -211,13 +278,9 @@ impl LoadOutcome {
     }
 }
 
-/// Whether the run could have missed one of its thresholds. A Counter needs no samples for that.
-fn has_any_limit(run: &RunRecord) -> bool {
-    let mut thresholds = run.metrics.thresholds().into_iter();
-    thresholds.any(|(metric, expression)| {
-        limit(expression).is_some()
-            && (run.metrics.has_samples(metric) || limited_statistic(expression) == Some("count"))
-    })
+/// Without one, the target's queue can grow throughout a run that passes.
+fn has_limit_on_time(run: &RunRecord) -> bool {
+    time_thresholds(run).any(|threshold| threshold.is_upper_limit() && threshold.sees_queue())
 }
 
 #[cfg(test)]
@@ -293,6 +356,29 @@ pub(crate) mod tests {
             ("32 48 10v", "48: 1/1, 32: 1/1"),
         ] {
             assert_eq!(rows_text(words), expected, "{words}");
+        }
+    }
+
+    #[test]
+    fn a_load_has_held_only_with_a_limit_that_a_queue_would_break() {
+        for (metric, expression, expected) in [
+            ("http_req_duration{scenario:pay}", "p(95)<500", LoadOutcome::Held),
+            ("http_req_waiting", "avg<500", LoadOutcome::Held),
+            ("iteration_duration", "max<500", LoadOutcome::Held),
+            ("wait", "med<500", LoadOutcome::Held),
+            ("http_req_duration{scenario:pay}", "p(95)>=0", LoadOutcome::Sent),
+            ("http_req_duration", "p(95)>0", LoadOutcome::Sent),
+            ("http_req_duration", "min<500", LoadOutcome::Sent),
+            ("http_req_duration", "count<500", LoadOutcome::Sent),
+            ("http_req_connecting", "p(95)<500", LoadOutcome::Sent),
+            ("http_req_failed", "rate<0.01", LoadOutcome::Sent),
+            ("items", "p(95)<500", LoadOutcome::Sent),
+        ] {
+            let run = fixtures::run(json!({
+                "metrics": {metric: {"count": 90, "med": 9, "thresholds": {expression: false}}},
+                "tminus": {"stage": "main", "units": {"wait": "time"}, "shortfalls": []},
+            }));
+            assert_eq!(LoadOutcome::new(&run), expected, "{metric} {expression}");
         }
     }
 

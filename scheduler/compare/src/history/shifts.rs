@@ -34,12 +34,49 @@ pub struct Shift {
     /// The middle number of its first runs, or that of the first until it has lasted. If the value has crept on since, the
     /// latest number.
     pub after: f64,
+    /// The runs that people are shown: the two around its start, unless one is far from `before` or `after`. The nearest
+    /// run with that number then takes its place.
+    pub from: Reading,
+    pub to: Reading,
     pub is_loss: bool,
     /// False if the latest runs show it, but are too few.
     pub has_lasted: bool,
 }
 
+/// A value's number in one build.
+#[derive(Debug, Clone, Copy)]
+pub struct Reading {
+    /// The position of the build.
+    pub build: usize,
+    pub number: f64,
+}
+
+impl Reading {
+    fn new((build, value): &(usize, Value)) -> Self {
+        Self { build: *build, number: value.number }
+    }
+}
+
 impl Shift {
+    fn replace_odd_readings(&mut self, runs: &Series) {
+        let way = f64::min((self.after - self.before).abs(), (self.to.number - self.before).abs());
+        let is_odd = |reading: Reading, usual: f64| (reading.number - usual).abs() > way / 3.0;
+        let (earlier, later) =
+            runs.split_at(runs.partition_point(|(build, _value)| *build < self.build));
+        if is_odd(self.from, self.before) {
+            let usual = earlier
+                .iter()
+                .rfind(|(_build, value)| value.number == self.before);
+            self.from = usual.map_or(self.from, Reading::new);
+        }
+        if is_odd(self.to, self.after) {
+            let usual = later
+                .iter()
+                .find(|(_build, value)| value.number == self.after);
+            self.to = usual.map_or(self.to, Reading::new);
+        }
+    }
+
     /// Whether it is a gain that began together with more failures, which are quick.
     pub(super) fn is_flattered(&self, all: &[Self]) -> bool {
         let is_breakage = |other: &Self| {
@@ -150,6 +187,8 @@ fn shifts_of_value(
                 previous_build: runs[position - 1].0,
                 before: start,
                 after: first_after,
+                from: Reading::new(&runs[position - 1]),
+                to: Reading::new(&runs[position]),
                 is_loss,
                 has_lasted,
             }),
@@ -163,6 +202,9 @@ fn shifts_of_value(
         if has_gone_on {
             last.after = latest.number;
         }
+    }
+    for shift in &mut shifts {
+        shift.replace_odd_readings(runs);
     }
     shifts
 }
@@ -337,6 +379,22 @@ mod tests {
                 .map(|shift| (shift.before, shift.after))
                 .collect();
             assert_eq!(found, expected, "{medians:?}");
+        }
+    }
+
+    #[test]
+    fn a_shift_shows_the_two_runs_around_its_start_unless_one_was_odd() {
+        for (medians, expected) in [
+            (&[190.0, 194.0, 188.0, 330.0, 304.0, 298.0][..], [2, 3]),
+            (&[100.0, 100.0, 100.0, 900.0, 200.0, 190.0], [2, 4]),
+            (&[100.0, 100.0, 100.0, 100.0, 20.0, 200.0, 200.0, 200.0], [3, 5]),
+            (&[60.0, 70.0, 80.0, 90.0, 100.0, 110.0, 120.0, 130.0], [0, 7]),
+        ] {
+            let [shift] = &shifts(&[nights(medians)])[..] else {
+                panic!("{medians:?}")
+            };
+            let shown = [shift.from, shift.to].map(|reading| (reading.build, reading.number));
+            assert_eq!(shown, expected.map(|build| (build, medians[build])), "{medians:?}");
         }
     }
 

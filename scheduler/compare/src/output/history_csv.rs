@@ -7,7 +7,7 @@ use csv::Writer;
 use protocol::clean::clean_text;
 use record::ValueUnit;
 
-use crate::history::{Build, BuildTable, Column, StoredBuilds};
+use crate::history::{Build, BuildTable, Column, CsvPart, LoadOutcome, PastRun, StoredBuilds};
 use crate::output::history_text::{build_verdict, test_labels, value_name, with_label};
 use crate::values::ValueName;
 
@@ -24,6 +24,8 @@ const FIRST_HEADINGS: [&str; 11] = [
     "mode",
     "runners",
 ];
+/// Each test has one, after the values of all tests.
+const OUTCOME_HEADING: &str = "load held";
 /// It follows the values, because spreadsheets refer to those by position.
 const LAST_HEADING: &str = "note";
 /// A spreadsheet takes a cell that begins with one of these for a formula.
@@ -33,7 +35,13 @@ const SIGNS_OF_FORMULAS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '
 #[derive(Default)]
 struct Headings {
     texts: Vec<String>,
-    positions: BTreeMap<(String, ValueName), usize>,
+    positions: BTreeMap<(String, Option<ValueName>), usize>,
+}
+
+#[derive(Clone, Copy)]
+enum Content {
+    Number(f64),
+    Outcome(LoadOutcome),
 }
 
 /// Oldest first, so that a spreadsheet's chart runs from left to right.
@@ -44,21 +52,29 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
         .map(|builds| table_with_values_of_page(builds))
         .collect();
     let mut headings = Headings::default();
-    for is_at_end in [false, true] {
+    for part in [CsvPart::MainValuesAndThresholds, CsvPart::FurtherValues, CsvPart::Medians] {
         for (label, column) in tables.iter().flat_map(labelled_columns) {
-            if column.is_at_end_of_csv() == is_at_end {
+            if column.csv_part() == part {
                 headings.position(&label, column);
             }
         }
     }
     let mut rows = Vec::new();
     for table in &tables {
-        let mut numbers = vec![Vec::new(); table.builds.len()];
+        let mut contents = vec![Vec::new(); table.builds.len()];
         for (label, column) in labelled_columns(table) {
             let position = headings.position(&label, column);
             let factor = if column.unit == ValueUnit::Share { 100.0 } else { 1.0 };
             for (build, cell) in &column.cells {
-                numbers[*build].push((position, factor * cell.number));
+                contents[*build].push((position, Content::Number(factor * cell.number)));
+            }
+        }
+        for (test, label) in table.tests.iter().zip(test_labels(table)) {
+            for (build, run) in &test.runs {
+                if let Some(outcome) = outcome(run) {
+                    let position = headings.position_of(&with_label(&label, OUTCOME_HEADING), None);
+                    contents[*build].push((position, Content::Outcome(outcome)));
+                }
             }
         }
         let name = table.last_build().name();
@@ -66,8 +82,8 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
             table
                 .builds
                 .iter()
-                .zip(numbers)
-                .map(|(build, numbers)| (build, name.clone(), numbers)),
+                .zip(contents)
+                .map(|(build, contents)| (build, name.clone(), contents)),
         );
     }
     rows.sort_by_key(|(build, ..)| build.time());
@@ -79,10 +95,10 @@ pub fn render(stored: &StoredBuilds) -> io::Result<Vec<u8>> {
             .chain(headings.texts.iter().map(String::as_str))
             .chain([LAST_HEADING]),
     )?;
-    for (build, name, numbers) in rows {
+    for (build, name, contents) in rows {
         let mut cells = vec![String::new(); headings.texts.len()];
-        for (position, number) in numbers {
-            cells[position] = plain_number(number);
+        for (position, content) in contents {
+            cells[position] = content.text();
         }
         cells.push(as_text(build.note().unwrap_or_default()));
         writer.write_record(first_cells(build, &name).iter().chain(&cells))?;
@@ -95,6 +111,11 @@ fn table_with_values_of_page<'a>(builds: &'a [Build<'a>]) -> BuildTable<'a> {
     let changes = page.tests.iter().flat_map(|test| &test.changes);
     let shifts = changes.flat_map(|change| &change.shifts);
     BuildTable::new(builds, &shifts.map(|shift| &shift.value.name).collect())
+}
+
+/// None for a warm-up, and for a search, which has its own answer.
+fn outcome(run: &PastRun) -> Option<LoadOutcome> {
+    (!run.is_warm_up() && run.file.tminus.limit.is_none()).then(|| LoadOutcome::new(&run.file))
 }
 
 /// Each with the label of its test.
@@ -122,15 +143,31 @@ impl Headings {
             ValueUnit::PerSecond => " (per second)",
             ValueUnit::Plain => "",
         };
-        let text = as_text(&format!("{}{unit}", with_label(label, &value_name(&column.name))));
+        let heading = format!("{}{unit}", with_label(label, &value_name(&column.name)));
+        self.position_of(&heading, Some(column.name.clone()))
+    }
+
+    fn position_of(&mut self, heading: &str, value: Option<ValueName>) -> usize {
+        let text = as_text(heading);
         // Two names can look the same without their secrets.
         *self
             .positions
-            .entry((text.clone(), column.name.clone()))
+            .entry((text.clone(), value))
             .or_insert_with(|| {
                 self.texts.push(text);
                 self.texts.len() - 1
             })
+    }
+}
+
+impl Content {
+    fn text(self) -> String {
+        match self {
+            Self::Number(number) => plain_number(number),
+            Self::Outcome(LoadOutcome::Held) => "yes".to_owned(),
+            Self::Outcome(LoadOutcome::Sent) => "only sent".to_owned(),
+            Self::Outcome(_) => "no".to_owned(),
+        }
     }
 }
 

@@ -16,9 +16,11 @@ use report::html::{page, scrolling};
 
 use crate::history::{Build, BuildTable, Column, Loads, StoredBuilds, TestHistory};
 use crate::output::history_text::{
-    build_text, build_verdict, last_line, test_labels, unchanged_text, value_name, with_label,
+    build_text, build_verdict, column_name, last_line, names_in_columns, test_labels,
+    unchanged_text, with_label,
 };
-use crate::output::load_text::{first_sentence, plain_text};
+use crate::output::load_text::{first_sentence, plain_text, rise_text};
+use value_chart::ValueChart;
 
 /// A test of a table, with what tells it from the others. That is empty for the only main test.
 type LabelledTest<'a> = (&'a TestHistory<'a>, &'a str);
@@ -33,7 +35,7 @@ pub fn render(stored: &StoredBuilds) -> String {
     page("Load tests over time", is_unfinished, &body)
 }
 
-/// The sentence that the page begins with, for each test of the build with these runs that has one.
+/// The sentence that the page begins with, and what a raised load has cost, for each test of the build with these runs.
 pub fn how_far(stored: &StoredBuilds, runs: &[RunId]) -> Vec<String> {
     let is_own = |build: &Build| {
         let mut ids = build.runs.iter().filter_map(|run| run.file.tminus.run_id());
@@ -47,6 +49,9 @@ pub fn how_far(stored: &StoredBuilds, runs: &[RunId]) -> Vec<String> {
         let table = BuildTable::new(&all[position..=position], &Default::default());
         for (label, loads) in labelled_loads(&table, &all[..=position]) {
             sentences.push(with_label(&label, &plain_text(&first_sentence(&loads))));
+            if let Some(rise) = all[position].runs.iter().find_map(|run| loads.rise_in(run)) {
+                sentences.push(with_label(&label, &format!("{}.", rise_text(&rise))));
+            }
         }
     }
     sentences
@@ -90,7 +95,7 @@ fn draw_table<'a>(table: &BuildTable, all: &'a [Build<'a>]) -> Html {
             }
         }
         section.builds {
-            (scrolling("Builds", build_rows::draw(table, &tests)))
+            (scrolling("Builds", build_rows::draw(table, &tests, &loads)))
             p.legend {
                 @if stored_builds > table.builds.len() { "The last " (table.builds.len()) " of " }
                 (counted(stored_builds, "build")) ". "
@@ -128,25 +133,23 @@ fn draw_header(table: &BuildTable, tests: &[LabelledTest], loads: &[(String, Loa
 
 /// A chart for each value, or a line of text if it never changed.
 fn draw_values(table: &BuildTable, tests: &[LabelledTest]) -> Html {
-    let mut columns = Vec::new();
+    let mut charts = Vec::new();
     for (test, label) in tests {
-        columns.extend(
-            test.columns_on_page()
-                .into_iter()
-                .map(|column| (*test, *label, column)),
-        );
+        let names = names_in_columns(&test.columns);
+        for columns in test.charts() {
+            let title = with_label(label, &column_name(columns[0], &names));
+            charts.push(ValueChart { title, test, columns });
+        }
     }
-    let (unchanged, changed): (Vec<_>, Vec<_>) = columns
+    let (unchanged, changed): (Vec<_>, Vec<_>) = charts
         .into_iter()
-        .partition(|(_test, _label, column)| column.has_never_changed());
-    let title = |label: &str, column: &Column| with_label(label, &value_name(&column.name));
+        .partition(|chart| chart.columns.iter().copied().all(Column::has_never_changed));
     html! {
         section.values {
-            @for (test, label, column) in changed {
-                (value_chart::draw(&title(label, column), table.builds, test, column))
-            }
-            @for (_test, label, column) in unchanged {
-                div.unchanged { h2 { (title(label, column)) } ": " (unchanged_text(column)) }
+            (value_chart::draw_legend(&changed))
+            @for chart in &changed { (value_chart::draw(chart, table.builds)) }
+            @for chart in &unchanged {
+                div.unchanged { h2 { (chart.title) } ": " (unchanged_text(&chart.columns)) }
             }
         }
     }

@@ -6,6 +6,7 @@ use protocol::clean::clean_text;
 use protocol::{MAIN, exit};
 use record::summary_file::OverallChange;
 use record::{EarlierRun, Meaning, Pipeline, RunRecord, ValueUnit};
+use report::TestNames;
 use report::wording::common::request_names::{public_metric, public_name};
 use report::wording::common::values::rounded_text;
 use report::wording::load::totals_text::value_text;
@@ -60,7 +61,79 @@ pub fn with_label(label: &str, text: &str) -> String {
     }
 }
 
-/// `p(95) of http_req_duration{scenario:pay}`, or `failed requests`
+pub fn test_names<'a>(metrics: impl IntoIterator<Item = &'a str>) -> TestNames {
+    let metrics: Vec<_> = metrics.into_iter().map(clean_text).collect();
+    TestNames::new(metrics.iter().map(String::as_str))
+}
+
+pub fn names_in_columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> TestNames {
+    test_names(
+        columns
+            .into_iter()
+            .map(|column| column.name.metric.as_str()),
+    )
+}
+
+/// For a sentence or a chart: `pay's p(95)`, or `requests while sending`.
+pub fn column_name(column: &Column, names: &TestNames) -> String {
+    let name = &column.name;
+    let metric = clean_text(&name.metric);
+    let is_of_test = name.request.is_none() && names.test(&metric).is_some();
+    let text = match name.topic {
+        Topic::Total if is_of_test => names.value(&metric, &statistic_text(name)),
+        Topic::Judged if is_of_test => {
+            names.value(&metric, &format!("judged {}", statistic_text(name)))
+        }
+        Topic::Threshold => format!("misses of {}", public_metric(&metric)),
+        _ => value_name(name),
+    };
+    with_period(text, column)
+}
+
+/// For a table or a legend. Each is short, such as `pay p(95)`, unless that would make two of them alike.
+pub fn headings(columns: &[&Column]) -> Vec<String> {
+    let names = names_in_columns(columns.iter().copied());
+    let all: Vec<_> = columns
+        .iter()
+        .map(|column| short_heading(column, &names))
+        .collect();
+    let unique = |(column, short): (&&Column, &String)| {
+        let is_unique = all.iter().filter(|other| *other == short).count() == 1;
+        with_period(if is_unique { short.clone() } else { value_name(&column.name) }, column)
+    };
+    columns.iter().zip(&all).map(unique).collect()
+}
+
+fn short_heading(column: &Column, names: &TestNames) -> String {
+    let name = &column.name;
+    let metric = clean_text(&name.metric);
+    let is_of_test = name.request.is_none() && TestNames::default().test(&metric).is_some();
+    match names.test(&metric) {
+        Some(test) if is_of_test && name.topic == Topic::Total => {
+            let words: Vec<_> = test.split(' ').map(without_origin).collect();
+            format!("{} {}", words.join(" "), statistic_text(name))
+        }
+        _ if is_of_test || name.topic == Topic::Threshold => column_name(column, names),
+        _ => short_value_name(name),
+    }
+}
+
+fn with_period(name: String, column: &Column) -> String {
+    if column.is_rate_while_sending {
+        format!("{name} while sending")
+    } else {
+        name
+    }
+}
+
+fn statistic_text(name: &ValueName) -> String {
+    match name.statistic.as_str() {
+        "med" => "median".to_owned(),
+        other => clean_text(other),
+    }
+}
+
+/// With k6's names: `p(95) of http_req_duration{scenario:pay}`, or `failed requests`.
 pub fn value_name(name: &ValueName) -> String {
     match &name_parts(name)[..] {
         [metric, tags, statistic] => format!("{statistic} of {metric}{tags}"),
@@ -69,8 +142,8 @@ pub fn value_name(name: &ValueName) -> String {
     }
 }
 
-/// `pay p(95)` for the p(95) of `http_req_duration{scenario:pay}`
-pub fn short_value_name(name: &ValueName) -> String {
+/// `pay failed` for the rate of `http_req_failed{scenario:pay}`
+fn short_value_name(name: &ValueName) -> String {
     let parts = name_parts(name);
     let [metric, tags @ .., statistic] = &parts[..] else {
         return parts.concat();
@@ -109,10 +182,7 @@ fn without_origin(word: &str) -> &str {
 /// A whole name. Or else a metric, its tags if it has any, and the statistic.
 fn name_parts(name: &ValueName) -> Vec<String> {
     let metric = public_metric(&clean_text(&name.metric));
-    let statistic = match name.statistic.as_str() {
-        "med" => "median".to_owned(),
-        other => clean_text(other),
-    };
+    let statistic = statistic_text(name);
     let request = name.request.as_deref().map(public_name);
     let whole_name = match (name.topic, metric.as_str(), statistic.as_str()) {
         (Topic::Judged, ..) => format!("judged {statistic} of {metric}"),
@@ -163,24 +233,50 @@ pub fn cell_text(column: &Column, cell: &Cell) -> String {
     }
 }
 
-/// `101ms to 104ms in 12 builds`
-pub fn unchanged_text(column: &Column) -> String {
-    let (lowest, highest) = column.range();
-    let mut numbers = vec![number_text(column, lowest), number_text(column, highest)];
-    numbers.dedup();
-    let mut text = format!("{} in {}", numbers.join(" to "), counted(column.cells.len(), "build"));
-    if column.cells.values().all(|cell| cell.is_missed) {
+/// `101ms to 104ms in 12 builds; median: 80ms`. `chart`: a value, and its median if it has one.
+pub fn unchanged_text(chart: &[&Column]) -> String {
+    let mut text =
+        format!("{} in {}", range_text(chart[0]), counted(chart[0].cells.len(), "build"));
+    for median in &chart[1..] {
+        text += &format!("; median: {}", range_text(median));
+    }
+    if chart
+        .iter()
+        .any(|column| column.cells.values().all(|cell| cell.is_missed))
+    {
         text += ", with a missed threshold";
     }
     text
 }
 
-/// `throughput at the highest load fell from 40/s to 32/s (-20%)`
-pub fn change_text(change: &BuildChange, test: &TestHistory) -> String {
-    let named = change.shifts.iter().take(SHIFTS_IN_SENTENCE);
-    let mut clauses: Vec<_> = named
-        .filter_map(|shift| shift_text(shift, &test.columns))
-        .collect();
+fn range_text(column: &Column) -> String {
+    let (lowest, highest) = column.range();
+    let mut numbers = vec![number_text(column, lowest), number_text(column, highest)];
+    numbers.dedup();
+    numbers.join(" to ")
+}
+
+/// `pay's p(95) rose from 194ms to 330ms (+70% against build 106)`. It follows the name of the change's own build.
+pub fn change_text(change: &BuildChange, test: &TestHistory, builds: &[Build]) -> String {
+    let names = names_in_columns(&test.columns);
+    let mut clauses = Vec::new();
+    let mut last_named = None;
+    for shift in change.shifts.iter().take(SHIFTS_IN_SENTENCE) {
+        let Some(column) = test.column(&shift.value.name) else {
+            continue;
+        };
+        let mut details: Vec<_> = percent_text(shift, column).into_iter().collect();
+        let shown = [shift.from.build, shift.to.build];
+        if last_named.replace(shown) != Some(shown) {
+            details.push(builds_text(shift, builds));
+        }
+        let text = move_text(column, &names, shift.from.number, shift.to.number);
+        clauses.push(if details.is_empty() {
+            text
+        } else {
+            format!("{text} ({})", details.join(" "))
+        });
+    }
     let others = change.shifts.len() - clauses.len();
     if others > 0 {
         clauses.push(format!("{} changed", counted(others, "more value")));
@@ -241,20 +337,27 @@ pub fn no_change_sentence(tests: &[&TestHistory]) -> Option<String> {
     })
 }
 
-fn shift_text(Shift { value, before, after, .. }: &Shift, columns: &[Column]) -> Option<String> {
-    let column = columns.iter().find(|column| column.name == value.name)?;
-    let verb = if after > before { "rose" } else { "fell" };
-    let text = format!(
-        "{} {verb} from {} to {}",
-        value_name(&value.name),
-        number_text(column, *before),
-        number_text(column, *after)
-    );
-    let percent = 100.0 * (after - before) / before;
+fn move_text(column: &Column, names: &TestNames, before: f64, now: f64) -> String {
+    let verb = if now > before { "rose" } else { "fell" };
+    let [before, now] = [before, now].map(|number| number_text(column, number));
+    format!("{} {verb} from {before} to {now}", column_name(column, names))
+}
+
+fn percent_text(Shift { value, from, to, .. }: &Shift, column: &Column) -> Option<String> {
+    let percent = 100.0 * (to.number - from.number) / from.number;
     // A percentage of a share is ambiguous, and that of a load that held only measures the plan's steps.
     let is_telling =
         column.unit != ValueUnit::Share && value.name.metric != "held_load" && percent.is_finite();
-    Some(if is_telling { format!("{text} ({percent:+.0}%)") } else { text })
+    is_telling.then(|| format!("{percent:+.0}%"))
+}
+
+fn builds_text(shift: &Shift, builds: &[Build]) -> String {
+    let [from, to] = [shift.from, shift.to].map(|reading| short_build_text(&builds[reading.build]));
+    if shift.to.build == shift.build {
+        format!("against {from}")
+    } else {
+        format!("from {from} to {to}")
+    }
 }
 
 pub struct BuildVerdict {
@@ -365,15 +468,23 @@ pub fn comparison_text(test: &TestHistory, build: usize) -> Option<String> {
         several => format!("the median of {} runs", several.len()),
     };
     let latest = only_run_that_beat(run, earlier()).map(|latest| name(&latest));
+    let gain = gain_text(test, build).map_or_default(|text| format!(" ({text})"));
     Some(match (run.file.tminus.change?, latest) {
         (OverallChange::Same, _) => return None,
-        (OverallChange::Better, _) => format!("better than {usual}"),
+        (OverallChange::Better, _) => format!("better than {usual}{gain}"),
         (OverallChange::Worse, latest) => format!("worse than {}", latest.unwrap_or(usual)),
-        (OverallChange::Mixed, None) => format!("better and worse than {usual}"),
+        (OverallChange::Mixed, None) => format!("better{gain} and worse than {usual}"),
         (OverallChange::Mixed, Some(latest)) => {
-            format!("better than {usual}, and worse than {latest}")
+            format!("better than {usual}{gain}, and worse than {latest}")
         }
     })
+}
+
+/// `browse's median fell from 82ms to 43ms`
+fn gain_text(test: &TestHistory, build: usize) -> Option<String> {
+    let gain = test.largest_gain(build)?;
+    let names = names_in_columns(&test.columns);
+    Some(move_text(test.column(&gain.name)?, &names, gain.before, gain.now))
 }
 
 /// None unless the run was worse than the latest run alone. `earlier`: newest first.

@@ -1,20 +1,23 @@
 //! The table with a row for each build, newest first.
 
+use std::ptr;
+
 use maud::{Html, html};
 use protocol::clean::clean_text;
 use record::Meaning;
 
 use super::{LabelledTest, draw_build, draw_commit};
-use crate::history::{Build, BuildTable, Cell, Column, TestHistory};
+use crate::history::{Build, BuildTable, Cell, Column, LoadRise, Loads, TestHistory};
 use crate::output::history_text::{
-    build_verdict, cell_text, comparison_text, last_line, other_plan_text, runner_count_text,
-    short_value_name, shortage_text, time_text, value_name, with_label,
+    build_verdict, cell_text, comparison_text, headings, last_line, other_plan_text,
+    runner_count_text, shortage_text, time_text, value_name, with_label,
 };
+use crate::output::load_text::rise_text;
 
 /// A remark with more characters than a line has is folded.
 const MAX_UNFOLDED_REMARK: usize = 150;
 
-pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
+pub fn draw(table: &BuildTable, tests: &[LabelledTest], loads: &[(String, Loads)]) -> Html {
     let has_runners = table
         .builds
         .iter()
@@ -25,32 +28,36 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
         .any(|build| build.replaced_name().is_some());
     html! {
         table {
-            tr {
-                th.build { "build, UTC" }
-                th.verdict { "verdict" }
-                @for (test, label) in tests { (draw_headings(label, &test.columns_in_table())) }
-                @if has_runners { th { "runners" } }
-                @if has_names { th { @if table.last_build().is_of_job() { "Job" } @else { "command" } } }
-            }
-            @for (position, build) in table.builds.iter().enumerate().rev() {
-                @let verdict = build_verdict(build);
-                @let remarks = remarks(build, position, tests).join(" · ");
+            thead {
                 tr {
-                    td.build {
-                        (draw_build(build)) " "
-                        (draw_commit(&build.pipeline())) " "
-                        time { (time_text(build.time())) }
-                    }
-                    td.verdict.(verdict.class) { (verdict.text) }
-                    @for column in tests.iter().flat_map(|(test, _label)| test.columns_in_table()) {
-                        td { @if let Some(cell) = column.cells.get(&position) { (draw_cell(column, cell)) } }
-                    }
-                    @if has_runners { td { (runners_text(build).unwrap_or_default()) } }
-                    @if has_names { td { (clean_text(build.replaced_name().unwrap_or_default())) } }
-                    @if build.note().is_some() || !remarks.is_empty() {
-                        td.remarks {
-                            @if let Some(note) = build.note() { (draw_note(note)) }
-                            @if !remarks.is_empty() { (draw_remarks(&remarks)) }
+                    th.build { "build, UTC" }
+                    th.verdict { "verdict" }
+                    @for (test, label) in tests { (draw_headings(label, &test.columns_in_table())) }
+                    @if has_runners { th { "runners" } }
+                    @if has_names { th { @if table.last_build().is_of_job() { "Job" } @else { "command" } } }
+                }
+            }
+            tbody {
+                @for (position, build) in table.builds.iter().enumerate().rev() {
+                    @let verdict = build_verdict(build);
+                    @let remarks = remarks(build, position, tests, loads).join(" · ");
+                    tr {
+                        td.build {
+                            (draw_build(build)) " "
+                            (draw_commit(&build.pipeline())) " "
+                            time { (time_text(build.time())) }
+                        }
+                        td.verdict.(verdict.class) { (verdict.text) }
+                        @for column in tests.iter().flat_map(|(test, _label)| test.columns_in_table()) {
+                            td { @if let Some(cell) = column.cells.get(&position) { (draw_cell(column, cell)) } }
+                        }
+                        @if has_runners { td { (runners_text(build).unwrap_or_default()) } }
+                        @if has_names { td { (clean_text(build.replaced_name().unwrap_or_default())) } }
+                        @if build.note().is_some() || !remarks.is_empty() {
+                            td.remarks {
+                                @if let Some(note) = build.note() { (draw_note(note)) }
+                                @if !remarks.is_empty() { (draw_remarks(&remarks)) }
+                            }
                         }
                     }
                 }
@@ -59,19 +66,12 @@ pub fn draw(table: &BuildTable, tests: &[LabelledTest]) -> Html {
     }
 }
 
-/// Each is short, unless that would make two of them alike.
 pub fn draw_headings(label: &str, columns: &[&Column]) -> Html {
-    let short_names: Vec<_> = columns
-        .iter()
-        .map(|column| short_value_name(&column.name))
-        .collect();
     html! {
-        @for (column, short) in columns.iter().zip(&short_names) {
-            @let whole = value_name(&column.name);
-            @let is_unique = short_names.iter().filter(|other| *other == short).count() == 1;
-            th title=(whole) {
+        @for (column, heading) in columns.iter().zip(headings(columns)) {
+            th title=(value_name(&column.name)) {
                 @if !label.is_empty() { b { (label) } " " }
-                span { @if is_unique { (short) } @else { (whole) } }
+                span { (heading) }
             }
         }
     }
@@ -113,11 +113,16 @@ fn draw_cell(column: &Column, cell: &Cell) -> Html {
 }
 
 /// What the line below a build's numbers says. It says each thing once, with the tests of which that is true.
-fn remarks(build: &Build, position: usize, tests: &[LabelledTest]) -> Vec<String> {
+fn remarks(
+    build: &Build,
+    position: usize,
+    tests: &[LabelledTest],
+    loads: &[(String, Loads)],
+) -> Vec<String> {
     let last_line = last_line(build);
     let mut labels_by_remark: Vec<(String, Vec<&str>)> = Vec::new();
     for (test, label) in tests {
-        for remark in remarks_on_run(test, position) {
+        for remark in remarks_on_run(test, position, loads) {
             if last_line
                 .as_ref()
                 .is_some_and(|line| line.contains(&remark))
@@ -144,15 +149,25 @@ fn remarks(build: &Build, position: usize, tests: &[LabelledTest]) -> Vec<String
         .collect()
 }
 
-fn remarks_on_run(test: &TestHistory, position: usize) -> Vec<String> {
+fn remarks_on_run(test: &TestHistory, position: usize, loads: &[(String, Loads)]) -> Vec<String> {
     let Some(run) = test.runs.get(&position) else {
         return Vec::new();
     };
-    let mut remarks = Vec::from_iter(shortage_text(run));
+    let rise = loads.iter().find_map(|(_label, loads)| loads.rise_in(run));
+    let mut remarks: Vec<_> = rise
+        .iter()
+        .map(rise_text)
+        .chain(shortage_text(run))
+        .collect();
     if !run.is_warm_up() {
         remarks.extend(comparison_text(test, position));
         if let Some(before) = test.run_before_other_plan(position) {
-            remarks.push(format!("plan changed ({})", other_plan_text(before, run)));
+            let tells_change = |rise: LoadRise| {
+                ptr::eq(rise.before, before) && before.file.skipped() == run.file.skipped()
+            };
+            if !rise.is_some_and(tells_change) {
+                remarks.push(format!("plan changed ({})", other_plan_text(before, run)));
+            }
         }
     }
     remarks

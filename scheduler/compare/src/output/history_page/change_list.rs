@@ -60,7 +60,7 @@ fn draw_change(table: &BuildTable, (test, label): LabelledTest, change: &BuildCh
         li {
             b { "Since " (draw_build_and_time(build)) }
             @if !label.is_empty() { ", in " (label) }
-            ": " (change_text(change, test))
+            ": " (change_text(change, test, table.builds))
             (draw_commits(&table.builds[change.previous_build], build))
             "."
             @if let Some(note) = run.file.note().or(build.note()) { " Note: " (draw_note(note)) "." }

@@ -3,12 +3,11 @@
 
 use maud::{Html, html};
 use program::units::{duration_text, number_text};
-use record::ValueUnit;
 use report::html::axes::{Axes, percent, powers_of_ten, ticks};
 use report::html::line_chart::{COLOURS, GREY};
 
 use crate::history::{Cell, Column, Loads, Peak};
-use crate::output::history_text::{cell_text, short_value_name};
+use crate::output::history_text::{cell_text, headings};
 use crate::output::load_text::peak_text;
 
 const AXES: Axes = Axes { top: 10.0, bottom: 130.0 };
@@ -20,7 +19,7 @@ pub fn draw(loads: &Loads) -> Html {
     let mut times: Vec<_> = loads
         .columns
         .iter()
-        .filter(|column| column.has_threshold && column.unit == ValueUnit::Milliseconds)
+        .filter(|column| column.is_limited_time())
         .collect();
     // Only the first ones have a colour and a name.
     times.sort_by_key(|column| !column.cells.values().any(|cell| cell.is_missed));
@@ -42,6 +41,7 @@ pub fn draw(loads: &Loads) -> Html {
             AXES.logarithmic_y(cell.number, &grid),
         )
     };
+    let names = headings(&times);
     let colour = |position: usize| format!("c{}", position.min(GREY));
     let content = html! {
         @for time in &grid { (AXES.line(AXES.logarithmic_y(*time, &grid), &duration_text(*time))) }
@@ -55,7 +55,7 @@ pub fn draw(loads: &Loads) -> Html {
                 @for ((x, y), (row, cell)) in points.iter().zip(&column.cells) {
                     circle.hollow[cell.is_missed] cx=(x) cy=(y) r="3.5" {
                         title {
-                            (short_value_name(&column.name)) " at " (peak_text(loads.rows[*row].peak, "/s")) ": "
+                            (names[position]) " at " (peak_text(loads.rows[*row].peak, "/s")) ": "
                             (cell_text(column, cell))
                             @if cell.is_missed { ", which missed its threshold" }
                         }
@@ -69,8 +69,8 @@ pub fn draw(loads: &Loads) -> Html {
             figure {
                 h2 {
                     "Times by load "
-                    @for (position, column) in times.iter().enumerate().take(COLOURS) {
-                        small { i class=(colour(position)) {} (short_value_name(&column.name)) }
+                    @for (position, name) in names.iter().enumerate().take(COLOURS) {
+                        small { i class=(colour(position)) {} (name) }
                     }
                     @if times.len() > COLOURS { small { i class=(colour(GREY)) {} (times.len() - COLOURS) " more" } }
                     small { i.dashed {} "limit" }

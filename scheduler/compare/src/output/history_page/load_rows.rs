@@ -40,7 +40,7 @@ pub fn draw(loads: &Loads) -> Html {
     html! {
         section.builds.loads {
             (scrolling("Loads", draw_table(loads)))
-            p.legend { "The numbers are those of each load's last build." }
+            p.legend { "The numbers are those of the build beside each load." }
         }
         (load_chart::draw(loads))
     }
@@ -52,31 +52,35 @@ fn draw_table(loads: &Loads) -> Html {
     let columns: Vec<&Column> = limited.chain(peaks).collect();
     html! {
         table {
-            tr {
-                th.build { "load, last build" }
-                th.verdict { "builds" }
-                (draw_headings("", &columns))
-                th { "runners" }
-            }
-            @for (position, row) in loads.rows.iter().enumerate() {
-                @let latest = row.latest();
-                @let remarks = Vec::from_iter(miss_text(loads, position).into_iter().chain(shortage_text(latest.run)));
+            thead {
                 tr {
-                    td.build {
-                        b { (peak_text(row.peak, "/s")) } " " (plan_text(loads, row)) " "
-                        span.last { (draw_phrase(&Phrase::Build(latest.build))) }
-                    }
-                    td.verdict.(class_of_outcome(latest.outcome)) { (count_text(row)) }
-                    @for column in &columns {
-                        td {
-                            @if let Some(cell) = column.cells.get(&position) {
-                                @let text = cell_text(column, cell);
-                                @if cell.is_missed { mark.missed title="missed its threshold" { "✗ " (text) } } @else { (text) }
+                    th.build { "load, build" }
+                    th.verdict { "builds" }
+                    (draw_headings("", &columns))
+                    th { "runners" }
+                }
+            }
+            tbody {
+                @for (position, row) in loads.rows.iter().enumerate() {
+                    @let shown = loads.shown_run(position);
+                    @let remarks = Vec::from_iter(miss_text(shown).into_iter().chain(shortage_text(shown.run)));
+                    tr {
+                        td.build {
+                            b { (peak_text(row.peak, "/s")) } " " (plan_text(loads, row)) " "
+                            span.last { (draw_phrase(&Phrase::Build(shown.build))) }
+                        }
+                        td.verdict.(class_of_outcome(shown.outcome)) { (count_text(row)) }
+                        @for column in &columns {
+                            td {
+                                @if let Some(cell) = column.cells.get(&position) {
+                                    @let text = cell_text(column, cell);
+                                    @if cell.is_missed { mark.missed title="missed its threshold" { "✗ " (text) } } @else { (text) }
+                                }
                             }
                         }
+                        td { (shown.run.runners.map_or_default(runner_count_text)) }
+                        @if !remarks.is_empty() { td.remarks { span { (remarks.join(" · ")) } } }
                     }
-                    td { (latest.run.runners.map_or_default(runner_count_text)) }
-                    @if !remarks.is_empty() { td.remarks { span { (remarks.join(" · ")) } } }
                 }
             }
         }

@@ -4,7 +4,7 @@ use results::fixtures;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::history::{BuildRecord, PastRun};
+use crate::history::{BuildRecord, PastRun, load_tests};
 use crate::output::history_csv;
 
 const PAY: &str = "http_req_duration{scenario:pay}";
@@ -99,13 +99,22 @@ fn only_a_value_that_changed_has_a_chart_with_its_threshold() {
     let page = page_of(nights(&[300, 310, 500]));
     assert_eq!(page.matches("<svg").count(), 1);
     assert!(
-        text_in(&page, "figure")
-            .starts_with("p(95) of http_req_duration{scenario:pay} p(95)&lt;900"),
+        text_in(&page, "figure").starts_with("pay's p(95) p(95)&lt;900 median"),
         "{page}"
     );
     assert!(page.contains(r#"<g class="limit bad"><line x1="0.00%" x2="100.00%""#), "{page}");
+    assert_eq!(["<circle", "<rect"].map(|point| page.matches(point).count()), [3, 3]);
     assert!(page.contains("<h2>requests</h2>: 150/s in 3 builds"), "{page}");
-    assert!(!page_of(nights(&[300, 310, 305])).contains("<svg"));
+    let legend =
+        r#"<p class="legend"><small><i class="change worse"></i>a loss began</small> </p>"#;
+    assert!(page.contains(legend), "{page}");
+
+    let steady = page_of(nights(&[300, 310, 305]));
+    assert!(!steady.contains("<svg") && !steady.contains("a loss began"));
+    assert!(
+        steady.contains(": 310ms to 320ms in 3 builds; median: 300ms to 310ms<"),
+        "{steady}"
+    );
 }
 
 #[test]
@@ -198,7 +207,11 @@ fn a_row_says_what_the_build_said() {
     ] {
         let page = page_of(vec![night(1, 90, &fields)]);
         let table = text_in(&page, "table");
-        let numbers = if verdict == "only warmed up" { "" } else { "100ms|0%|150/s|80ms|" };
+        let numbers = if verdict == "only warmed up" {
+            ""
+        } else {
+            "100ms|90ms|0%|150/s|80ms|"
+        };
         assert!(table.ends_with(&format!("|{verdict}|{numbers}{end}|\n")), "{fields}: {table}");
         assert!(text_in(&page, "h1").ends_with(&format!("last build {verdict}")), "{fields}");
     }
@@ -360,11 +373,8 @@ fn a_change_begins_with_the_test_that_moved_most() {
     for runs in [of_pack, of_suite] {
         let changes = text_in(&page_of(runs), "ul");
         let (_since, values) = changes.split_once(": ").unwrap();
-        assert!(
-            values.starts_with(&format!("median of {PAY} rose from 100ms to 500ms")),
-            "{changes}"
-        );
-        assert!(values.contains("{scenario:browse} rose from 110ms to 220ms"), "{changes}");
+        assert!(values.starts_with("pay's median rose from 100ms to 500ms"), "{changes}");
+        assert!(values.contains("browse's p(95) rose from 110ms to 220ms"), "{changes}");
     }
 }
 
@@ -462,13 +472,17 @@ fn only_its_row_says_that_a_plan_changed_and_a_loss_in_its_second_run_is_named()
         head.contains("Between builds with the same plan, there is no lasting change"),
         "{head}"
     );
-    assert!(page.contains("<span>plan changed (38 → 57 iterations/s)</span>"), "{page}");
+    let rise = "<span>From 38/s to 57/s, pay's p(95) rose from 100ms to 310ms</span>";
+    assert!(page.contains(rise) && page.contains("</i>the plan changed<"), "{page}");
     assert_eq!(page.matches(r#"<line class="change other""#).count(), 2, "{page}");
 
     runs.extend([light(5), night(6, 600, &at_rate(57))]);
-    let changes = text_in(&page_of(runs), "ul");
+    let page = page_of(runs);
+    assert!(page.contains("<span>plan changed (57 → 38 iterations/s)</span>"), "{page}");
+    let changes = text_in(&page, "ul");
     assert!(
-        changes.starts_with("Since build 6 ") && changes.contains("310ms to 610ms"),
+        changes.starts_with("Since build 6 ")
+            && changes.contains("310ms to 610ms (+97% against build 4)"),
         "{changes}"
     );
 }
@@ -490,8 +504,8 @@ fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw
     let csv = csv_of(&stored);
     let expected = [
         "runners,requests (per second),peak requests (per second),planned rate (per second),plan completed (%),\
-         peak CPU (%),peak memory (bytes),judged rate of http_reqs (per second),note",
-        ",21,50,20,95,40,900,10.45,",
+         peak CPU (%),peak memory (bytes),judged rate of http_reqs (per second),load held,note",
+        ",21,50,20,95,40,900,10.45,only sent,",
     ];
     assert!(
         csv.lines()
@@ -506,19 +520,181 @@ fn the_csv_keeps_its_columns_and_ends_with_capacity_and_with_what_thresholds_saw
     );
 }
 
+/// A test with these metrics, whose comparison called these medians better or worse, the largest move first.
+fn compared(number: u32, metrics: &Value, moved: &[(&str, &str)], more: &Value) -> PastRun {
+    let rows = moved.iter().map(|(metric, meaning)| {
+        json!({"metric": metric, "method": "med", "meaning": meaning, "before": [80, 80, 80], "fails": *meaning == "worse"})
+    });
+    let start = chrono::DateTime::from_timestamp(86_400 * i64::from(number), 0);
+    let mut fields = json!({
+        "subject": "shop.js", "stage": "main", "startAt": start, "exitCode": 0, "baseline": rows.collect::<Vec<_>>(),
+    });
+    fields
+        .as_object_mut()
+        .unwrap()
+        .extend(more.as_object().unwrap().clone());
+    PastRun::read(fixtures::run(json!({"metrics": metrics, "tminus": fields}))).unwrap()
+}
+
+fn limited(expression: &str) -> Value {
+    json!({"count": 300, "med": 40, "p(95)": 90, "p(99)": 99, "thresholds": {expression: false}})
+}
+
+/// Those of the table of builds, after the verdict.
+fn headings(page: &str) -> String {
+    let (_loads, builds) = page.split_once(r#"aria-label="Builds""#).unwrap();
+    text_in(builds, "thead")
+        .trim_end()
+        .replace("build, UTC|verdict|", "")
+}
+
 #[test]
-fn a_median_that_failed_the_gate_lies_beside_its_p95_and_one_that_only_moved_has_no_column() {
-    let failed = json!([{"metric": PAY, "method": "med", "meaning": "worse", "fails": true}]);
-    for (fields, has_column) in
-        [(json!({}), false), (json!({"exitCode": 99, "baseline": failed}), true)]
-    {
-        let mut runs = nights(&[100, 100, 100, 300, 300]);
-        runs.push(night(6, 300, &fields));
-        let stored = stored(runs);
-        let table = text_in(&render(&stored), "table");
-        assert_eq!(table.contains("|100ms|"), has_column);
-        assert_eq!(table.contains("|pay p(95)|pay median|failed requests|"), has_column, "{table}");
-        let end_of_csv = format!("p(95) of {PAY} (ms),median of {PAY} (ms),note");
-        assert_eq!(csv_of(&stored).contains(&end_of_csv), has_column);
+fn each_test_has_its_median_beside_its_thresholds_value() {
+    let named = "http_req_duration{name:pay}";
+    for (metrics, expected) in [
+        (json!({PAY: limited("p(95)>=0")}), "pay p(95)|pay median|".to_owned()),
+        (json!({PAY: limited("med<500")}), "pay median|".to_owned()),
+        (
+            json!({"http_req_duration{group:::log in}": limited("p(95)<500")}),
+            "log in p(95)|log in median|".to_owned(),
+        ),
+        (
+            json!({"http_req_duration": limited("p(99)<500")}),
+            "p(99)|median|p(95)|".to_owned(),
+        ),
+        (
+            json!({PAY: limited("p(95)<500"), named: limited("p(99)<500")}),
+            format!("p(99) of {named}|median of {named}|p(95) of {PAY}|median of {PAY}|"),
+        ),
+    ] {
+        assert_eq!(headings(&page_of(vec![compared(1, &metrics, &[], &json!({}))])), expected);
     }
+}
+
+#[test]
+fn of_over_20_tests_only_those_that_moved_have_a_median() {
+    for (tests, medians) in [(20, 20), (21, 5)] {
+        let names: Vec<_> = (0..tests)
+            .map(|number| format!("http_req_duration{{scenario:s{number}}}"))
+            .collect();
+        let metrics = names
+            .iter()
+            .map(|name| (name, limited("p(95)<500")))
+            .collect();
+        let moved: Vec<_> = names[..5]
+            .iter()
+            .map(|name| (name.as_str(), "better"))
+            .collect();
+        let stored = stored(vec![compared(1, &metrics, &moved, &json!({}))]);
+        assert_eq!(headings(&render(&stored)).matches(" median|").count(), medians);
+        assert_eq!(csv_of(&stored).matches("median of ").count(), medians);
+    }
+}
+
+#[test]
+fn a_further_value_has_a_column_while_a_shown_build_moved_most_in_it() {
+    let times = json!({"count": 300, "requests": 300, "med": 40, "p(95)": 90});
+    let metrics = json!({"http_req_duration": times, "iteration_duration": times});
+    let requests = ["GET d", "GET c", "GET b", "GET a"];
+    let by_request: Value = requests
+        .into_iter()
+        .map(|name| (name, times.clone()))
+        .collect();
+    let of_requests = requests.map(|name| format!("http_req_duration{{name:{name}}}"));
+    let [d, c, b, a] = of_requests.each_ref().map(String::as_str);
+    let (total, iterations) = ("http_req_duration", "iteration_duration");
+    for (moved, later_builds, expected) in [
+        (vec![], 0, ""),
+        (vec![(total, "better"), (iterations, "better")], 0, "median|"),
+        (
+            vec![(total, "worse"), (iterations, "worse"), (a, "worse"), (b, "better")],
+            59,
+            "GET a median|GET b median|",
+        ),
+        (vec![(a, "worse")], 60, ""),
+        (
+            vec![(d, "worse"), (c, "worse"), (b, "worse"), (a, "worse")],
+            0,
+            "GET b median|GET c median|GET d median|",
+        ),
+    ] {
+        let run =
+            |number, moved| compared(number, &metrics, moved, &json!({"byRequest": by_request}));
+        let mut runs = vec![run(0, &moved)];
+        runs.extend((1..=later_builds).map(|number| run(number, &[])));
+        assert_eq!(headings(&page_of(runs)), format!("p(95)|{expected}"), "{moved:?}");
+    }
+}
+
+#[test]
+fn a_row_that_is_better_marks_and_names_its_gain() {
+    let metrics =
+        json!({PAY: limited("p(95)<500"), "http_req_duration": {"count": 900, "med": 30}});
+    let moved = [("http_req_duration", "better"), (PAY, "better")];
+    let page = page_of(vec![compared(1, &metrics, &moved, &json!({"change": "better"}))]);
+    assert!(page.contains(r#"<mark class="better" title="better">40ms</mark>"#), "{page}");
+    assert!(
+        page.contains("better than earlier runs (pay's median fell from 80ms to 40ms)"),
+        "{page}"
+    );
+}
+
+#[test]
+fn a_change_names_the_builds_whose_numbers_it_has() {
+    for (times, expected) in [
+        ([180, 184, 178, 320, 294, 288], "188ms to 330ms (+76% against build 3);"),
+        ([90, 90, 90, 800, 190, 180], "100ms to 200ms (+100% from build 3 to build 5);"),
+    ] {
+        let changes = text_in(&page_of(nights(&times)), "ul");
+        assert!(changes.starts_with("Since build 4 ") && changes.contains(expected), "{changes}");
+    }
+}
+
+#[test]
+fn a_rate_that_is_not_the_reports_says_so_only_on_the_page() {
+    let scenarios =
+        json!([{"name": "a", "planned": 9000, "completed": 9000, "plannedSeconds": 50, "end": 60}]);
+    let stored = stored(vec![night(1, 90, &json!({"scenarios": scenarios}))]);
+    let page = render(&stored);
+    assert!(headings(&page).contains("|requests while sending|"), "{page}");
+    assert!(page.contains("<h2>requests while sending</h2>: 180/s"), "{page}");
+    assert!(csv_of(&stored).contains(",requests (per second),"));
+}
+
+#[test]
+fn the_load_that_the_answer_names_shows_the_last_build_in_which_it_held() {
+    let page = render(&load_tests::builds("32 32m 48 48m"));
+    let table = text_in(&page, "tbody");
+    assert!(
+        table.starts_with("48/s  build 3|held in 1 of 2|148ms|2|\n32/s  build 2|"),
+        "{table}"
+    );
+    assert!(page.contains(r#"<td class="verdict passed">held in 1 of 2<"#), "{page}");
+    assert!(page.contains("<title>pay p(95) at 48/s: 148ms</title>"), "{page}");
+    assert!(text_in(&page, "header").contains("in build 4, pay missed p(95)&lt;500 with 1.54s"));
+}
+
+#[test]
+fn the_medians_and_the_outcome_follow_all_other_columns_of_the_csv() {
+    let browse = "http_req_duration{scenario:browse}";
+    let metrics = json!({PAY: limited("p(95)<500"), browse: limited("p(95)<500")});
+    let other_metrics = json!({"http_req_duration": limited("p(95)>=0")});
+    let csv = csv_of(&stored(vec![
+        compared(
+            1,
+            &other_metrics,
+            &[("http_req_duration", "worse")],
+            &json!({"subject": "cart.js"}),
+        ),
+        compared(2, &metrics, &[(PAY, "worse")], &json!({})),
+        compared(3, &metrics, &[], &json!({"shortfalls": ["hang"]})),
+    ]));
+    let last_headings = format!(
+        ",median of {PAY} (ms),median of http_req_duration (ms),median of {browse} (ms),load held,note"
+    );
+    let ends = [last_headings.as_str(), ",,40,,only sent,", ",40,,40,yes,", ",40,,40,no,"];
+    assert!(
+        csv.lines().count() == 4 && csv.lines().zip(ends).all(|(line, end)| line.ends_with(end)),
+        "{csv}"
+    );
 }

@@ -1,4 +1,5 @@
-//! Draws one value over the builds: a point for each, its thresholds, and where a change began.
+//! Draws one value over the builds: a point for each, its thresholds, and where a change began. A test's median shares
+//! the chart of its threshold's value.
 
 use maud::{Html, html};
 use protocol::Condition;
@@ -18,34 +19,45 @@ const LASTING_BUILDS: usize = 3;
 /// The vertical axis is this many times as long as needed, to leave some room above the highest point.
 const HEADROOM_FACTOR: f64 = 1.05;
 
-pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) -> Html {
-    let scale = Scale::new(builds.len(), column);
-    let label_rows = stack(labels(column, &scale));
+/// The class of each vertical line, and what it means.
+const LINES: [(&str, &str); 4] = [
+    (LOSS, "a loss began"),
+    (GAIN, "a gain began"),
+    (OTHER_PLAN, "the plan changed"),
+    (RANGE, "up to the load that failed"),
+];
+const LOSS: &str = "change worse";
+const GAIN: &str = "change better";
+const OTHER_PLAN: &str = "change other";
+const RANGE: &str = "range";
+
+pub struct ValueChart<'a> {
+    pub title: String,
+    pub test: &'a TestHistory<'a>,
+    /// The value, and its median if it has one.
+    pub columns: Vec<&'a Column>,
+}
+
+pub fn draw(chart: &ValueChart, builds: &[Build]) -> Html {
+    let columns = &chart.columns;
+    let scale = Scale::new(builds.len(), columns);
+    let label_rows = stack(
+        columns
+            .iter()
+            .rev()
+            .flat_map(|column| labels(column, &scale))
+            .collect(),
+    );
     let content = html! {
-        @for value in scale.ticks() { (AXES.line(scale.y(value), &number_text(column, value))) }
+        @for value in scale.ticks() { (AXES.line(scale.y(value), &number_text(columns[0], value))) }
         text x="0" y=(AXES.bottom + LABEL_ROW_HEIGHT) { (short_build_text(&builds[0])) }
         text x="100%" y=(AXES.bottom + LABEL_ROW_HEIGHT) text-anchor="end" { (short_build_text(&builds[builds.len() - 1])) }
-        (draw_limits(column, &scale))
-        @for position in test.runs.keys() {
-            @if test.run_before_other_plan(*position).is_some() { (draw_border(*position, "other", &scale)) }
+        @for column in columns { (draw_limits(column, &scale)) }
+        @for (build, class) in borders(chart) {
+            @let x = scale.x(build as f64);
+            line class=(class) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
         }
-        @for change in &test.changes {
-            @if let Some(shift) = change.shifts.iter().find(|shift| shift.value.name.metric == column.name.metric) {
-                (draw_border(change.build, if shift.is_loss { "worse" } else { "better" }, &scale))
-            }
-        }
-        @for (position, cell) in &column.cells {
-            @let x = scale.x(*position as f64 + 0.5);
-            @let y = scale.y(cell.number);
-            @let has_finished = test.runs[position].file.has_finished();
-            @if let Some(high) = cell.up_to { line.range x1=(x) x2=(x) y1=(y) y2=(scale.y(high)) {} }
-            circle.(class_of_point(cell)).hollow[!has_finished] cx=(x) cy=(y) r="3" {
-                title {
-                    (long_build_text(&builds[*position])) ": " (cell_text(column, cell))
-                    @if !has_finished { ", in a run that ended with an error, or lacks a runner's numbers" }
-                }
-            }
-        }
+        @for column in columns.iter().rev() { (draw_points(column, chart.test, builds, &scale)) }
         (draw_labels(&label_rows, AXES))
     };
     // The axes leave room for one row of labels.
@@ -54,16 +66,79 @@ pub fn draw(title: &str, builds: &[Build], test: &TestHistory, column: &Column) 
         html! { g transform={ "translate(0 " (added_rows * LABEL_ROW_HEIGHT) ")" } { (content) } };
     html! {
         figure {
-            h2 { (title) @for threshold in &column.thresholds { " " (name_threshold(threshold, &scale)) } }
+            h2 {
+                (chart.title)
+                @for column in columns {
+                    @if column.is_median_of_test { " " small { i.median.c6 {} "median" } }
+                    @for threshold in &column.thresholds { " " (name_threshold(threshold, &scale)) }
+                }
+            }
             (AXES.svg(1.0 + added_rows, lowered))
         }
     }
 }
 
-/// The line before the build in which a change or another plan began.
-fn draw_border(build: usize, class: &str, scale: &Scale) -> Html {
-    let x = scale.x(build as f64);
-    html! { line.change.(class) x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {} }
+/// Explains the vertical lines that these charts have.
+pub fn draw_legend(charts: &[ValueChart]) -> Html {
+    let mut drawn: Vec<_> = charts
+        .iter()
+        .flat_map(borders)
+        .map(|(_build, class)| class)
+        .collect();
+    let mut cells = charts
+        .iter()
+        .flat_map(|chart| chart.columns[0].cells.values());
+    drawn.extend(cells.any(|cell| cell.up_to.is_some()).then_some(RANGE));
+    html! {
+        @if !drawn.is_empty() {
+            p.legend {
+                @for (class, meaning) in LINES {
+                    @if drawn.contains(&class) { small { i class=(class) {} (meaning) } " " }
+                }
+            }
+        }
+    }
+}
+
+/// The builds in which a change or another plan began, each with the class of the line before it.
+fn borders(ValueChart { test, columns, .. }: &ValueChart) -> Vec<(usize, &'static str)> {
+    let builds = test.runs.keys().copied();
+    let with_other_plan = builds.filter(|build| test.run_before_other_plan(*build).is_some());
+    let mut borders: Vec<_> = with_other_plan.map(|build| (build, OTHER_PLAN)).collect();
+    for change in &test.changes {
+        let mut shifts = change.shifts.iter();
+        if let Some(shift) = shifts.find(|shift| shift.value.name.metric == columns[0].name.metric)
+        {
+            borders.push((change.build, if shift.is_loss { LOSS } else { GAIN }));
+        }
+    }
+    borders
+}
+
+/// A test's median has grey squares.
+fn draw_points(column: &Column, test: &TestHistory, builds: &[Build], scale: &Scale) -> Html {
+    html! {
+        @for (position, cell) in &column.cells {
+            @let x = scale.x(*position as f64 + 0.5);
+            @let y = scale.y(cell.number);
+            @let has_finished = test.runs[position].file.has_finished();
+            @let title = html! {
+                title {
+                    (long_build_text(&builds[*position])) ": "
+                    @if column.is_median_of_test { "median " }
+                    (cell_text(column, cell))
+                    @if !has_finished { ", in a run that ended with an error, or lacks a runner's numbers" }
+                }
+            };
+            @if let Some(high) = cell.up_to { line class=(RANGE) x1=(x) x2=(x) y1=(y) y2=(scale.y(high)) {} }
+            @if column.is_median_of_test {
+                rect.(class_of_point(cell).unwrap_or("c6")).hollow[!has_finished]
+                    x=(x) y=(y) width="5" height="5" transform="translate(-2.5 -2.5)" { (title) }
+            } @else {
+                circle.(class_of_point(cell).unwrap_or("c0")).hollow[!has_finished] cx=(x) cy=(y) r="3" { (title) }
+            }
+        }
+    }
 }
 
 fn name_threshold(threshold: &str, scale: &Scale) -> Html {
@@ -77,12 +152,13 @@ fn name_threshold(threshold: &str, scale: &Scale) -> Html {
     }
 }
 
-fn class_of_point(cell: &Cell) -> &'static str {
+/// None for a usual one.
+fn class_of_point(cell: &Cell) -> Option<&'static str> {
     match cell.meaning {
-        _ if cell.is_missed => "bad",
-        Some(Meaning::Better) => "better",
-        Some(Meaning::Worse) => "worse",
-        _ => "c0",
+        _ if cell.is_missed => Some("bad"),
+        Some(Meaning::Better) => Some("better"),
+        Some(Meaning::Worse) => Some("worse"),
+        _ => None,
     }
 }
 
@@ -126,27 +202,34 @@ struct Scale {
     cutoff: f64,
 }
 
+fn top(cell: &Cell) -> f64 {
+    cell.up_to.unwrap_or(0.0).max(cell.number)
+}
+
+/// The highest number that has lasted, or else the highest one.
+fn lasting_top(column: &Column) -> f64 {
+    let mut tops: Vec<_> = column.cells.values().map(top).collect();
+    tops.sort_by(|one, other| other.total_cmp(one));
+    let lasting = tops.get(LASTING_BUILDS - 1).copied();
+    lasting.filter(|top| *top > 0.0).unwrap_or(column.range().1)
+}
+
 impl Scale {
-    fn new(builds: usize, column: &Column) -> Self {
-        let (lowest, highest) = column.range();
-        let mut tops: Vec<_> = column
-            .cells
-            .values()
-            .map(|cell| cell.up_to.unwrap_or(0.0).max(cell.number))
-            .collect();
-        tops.sort_by(|one, other| other.total_cmp(one));
-        let lasting = tops
-            .get(LASTING_BUILDS - 1)
-            .copied()
-            .filter(|top| *top > 0.0)
-            .unwrap_or(highest);
-        let limits = column.cells.values().flat_map(|cell| &cell.limits);
-        let within_reach = tops
+    fn new(builds: usize, columns: &[&Column]) -> Self {
+        let lasting = columns
             .iter()
-            .chain(limits)
             .copied()
+            .map(lasting_top)
+            .fold(f64::MIN, f64::max);
+        let within_reach = columns
+            .iter()
+            .flat_map(|column| column.cells.values())
+            .flat_map(|cell| cell.limits.iter().copied().chain([top(cell)]))
             .filter(|number| *number <= CUTOFF_FACTOR * lasting);
-        let bottom = lowest.min(0.0);
+        let bottom = columns
+            .iter()
+            .map(|column| column.range().0)
+            .fold(0.0, f64::min);
         let cutoff = within_reach.fold(0.0, f64::max);
         Self { builds, bottom, cutoff: if cutoff > bottom { cutoff } else { 1.0 } }
     }
