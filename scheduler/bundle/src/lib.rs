@@ -1,29 +1,13 @@
 //! Finds the files that a script needs, and decides which of them may leave this machine.
 
-mod advised_command;
-mod archived_code;
-mod bindings;
-mod carrier;
-mod code;
-mod code_path;
-mod env_helpers;
-mod env_names;
-mod flag_files;
-mod git_ignore;
-mod module;
+mod file_checks;
+mod file_search;
 mod needed_files;
-mod overridden;
-mod packed_by_k6;
-mod path_finder;
-mod project;
-mod read_variables;
-mod secret;
-mod syntax;
-mod value;
+mod parsed_code;
 
-pub use advised_command::may_be_secret;
-pub use carrier::Carrier;
-pub use code_path::{absolute_without_dots, directory_of};
-pub use flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};
+pub use file_checks::carrier::Carrier;
+pub use file_search::advised_command::may_be_secret;
+pub use file_search::code_path::{absolute_without_dots, directory_of};
+pub use file_search::flag_files::{rewrite_paths, secret_source_files, with_file_of_variable};
 pub use needed_files::{Bundle, BundleOptions, find_files};
-pub use read_variables::Effect;
+pub use parsed_code::read_variables::Effect;

@@ -11,16 +11,16 @@ use model::{Error, check};
 use program::{K6Command, check_threads, warn_once};
 use tracing::info;
 
-use crate::advised_command::{archive_command, inspect_command};
-use crate::archived_code::variables_of_archive;
-use crate::carrier::Carrier;
-use crate::code::ScriptCode;
-use crate::flag_files::{paths_of_flags, secret_source_files};
-use crate::packed_by_k6::{NotListed, variables_of_first_runner};
-use crate::project::{Project, Refusal, real_path};
-use crate::read_variables::Effect;
-use crate::secret::{has_private_key, has_private_key_in_archive};
-use crate::{absolute_without_dots, packed_by_k6};
+use crate::absolute_without_dots;
+use crate::file_checks::carrier::Carrier;
+use crate::file_checks::project::{Project, Refusal, real_path};
+use crate::file_checks::secret::{has_private_key, has_private_key_in_archive};
+use crate::file_search::advised_command::{archive_command, inspect_command};
+use crate::file_search::code::ScriptCode;
+use crate::file_search::flag_files::{paths_of_flags, secret_source_files};
+use crate::file_search::packed_by_k6::{self, NotListed, variables_of_first_runner};
+use crate::parsed_code::archived_code::variables_of_archive;
+use crate::parsed_code::read_variables::Effect;
 
 /// The stack size of the thread that searches the script's code. Only the part that is used takes up memory.
 const STACK_SIZE: usize = 512 * 1024 * 1024;

@@ -9,9 +9,9 @@ use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 use oxc_span::{GetSpan, Span};
 
-use crate::bindings::{Binding, Bindings, literal_text};
-use crate::env_helpers::{Helpers, places_of_arguments};
-use crate::syntax::name_of;
+use crate::parsed_code::bindings::{Binding, Bindings, literal_text};
+use crate::parsed_code::env_helpers::{Helpers, places_of_arguments};
+use crate::parsed_code::syntax::name_of;
 
 /// What the variables of `-e` change in one module.
 #[derive(Default)]

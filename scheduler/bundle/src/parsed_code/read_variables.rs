@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::module::{Module, helpers_of};
+use crate::parsed_code::module::{Module, helpers_of};
 
 /// Most shells have these, and a field with such a name is usually something else, such as a shop's language.
 const UNRELATED_FIELDS: [&str; 4] = ["LANG", "SHELL", "TERM", "TZ"];
@@ -55,7 +55,7 @@ mod tests {
     use oxc_span::SourceType;
 
     use super::*;
-    use crate::env_helpers::Helpers;
+    use crate::parsed_code::env_helpers::Helpers;
 
     /// The variables that a script certainly reads. It may import `./config.ts`.
     fn certain_variables(config: &str, script: &str) -> String {

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use program::read_text;
 
 use crate::directory_of;
-use crate::git_ignore::is_ignored;
-use crate::secret::secret_in_file;
+use crate::file_checks::git_ignore::is_ignored;
+use crate::file_checks::secret::secret_in_file;
 
 /// `/proc` contains the environment variables of processes. The others contain secrets, such as a pod's token.
 const SECRET_DIRECTORIES: [&str; 3] = ["/proc", "/run/secrets", "/var/run/secrets"];

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use oxc_span::SourceType;
 use serde_json::Value;
 
-use crate::env_helpers::Helpers;
-use crate::module::Module;
-use crate::read_variables::{Effect, variables_of};
+use crate::parsed_code::env_helpers::Helpers;
+use crate::parsed_code::module::Module;
+use crate::parsed_code::read_variables::{Effect, variables_of};
 
 /// The environment variables that an archive's script may read. It leaves out those that the archive itself gives the
 /// same value as they have here, after `k6 archive -e TARGET=$TARGET`.

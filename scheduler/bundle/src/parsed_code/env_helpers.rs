@@ -11,8 +11,8 @@ use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::ScopeFlags;
 
-use crate::bindings::{Binding, Bindings, literal_text};
-use crate::syntax::{name_of, parameters_of};
+use crate::parsed_code::bindings::{Binding, Bindings, literal_text};
+use crate::parsed_code::syntax::{name_of, parameters_of};
 
 /// A station on a value's way from a call to its use.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

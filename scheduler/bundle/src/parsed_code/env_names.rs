@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 
-use crate::bindings::ENVIRONMENT;
-use crate::syntax::name_of;
+use crate::parsed_code::bindings::ENVIRONMENT;
+use crate::parsed_code::syntax::name_of;
 
 /// The names in a module's code that may be those of environment variables.
 #[derive(Default)]

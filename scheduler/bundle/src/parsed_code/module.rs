@@ -14,13 +14,13 @@ use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
-use crate::bindings::Bindings;
 use crate::directory_of;
-use crate::env_helpers::{Calls, Helpers};
-use crate::env_names::EnvNames;
-use crate::overridden::Overridden;
-use crate::syntax::{name_of, parameters_of};
-use crate::value::{Names, Value};
+use crate::parsed_code::bindings::Bindings;
+use crate::parsed_code::env_helpers::{Calls, Helpers};
+use crate::parsed_code::env_names::EnvNames;
+use crate::parsed_code::overridden::Overridden;
+use crate::parsed_code::syntax::{name_of, parameters_of};
+use crate::parsed_code::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
 #[derive(Default)]

@@ -10,14 +10,14 @@ use model::{Error, on_file};
 use oxc_span::SourceType;
 use program::{K6Command, read_text};
 
-use crate::code_path::{CodePath, matching_files};
 use crate::directory_of;
-use crate::env_helpers::Helpers;
-use crate::module::{Module, helpers_of, is_proto, is_url};
-use crate::path_finder::PathFinder;
-use crate::project::Project;
-use crate::read_variables::{Effect, variables_of};
-use crate::value::Value;
+use crate::file_checks::project::Project;
+use crate::file_search::code_path::{CodePath, matching_files};
+use crate::file_search::path_finder::PathFinder;
+use crate::parsed_code::env_helpers::Helpers;
+use crate::parsed_code::module::{Module, helpers_of, is_proto, is_url};
+use crate::parsed_code::read_variables::{Effect, variables_of};
+use crate::parsed_code::value::Value;
 
 /// A script whose code is searched for files.
 pub struct ScriptCode<'a> {

@@ -7,9 +7,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
-use crate::code_path::CodePath;
-use crate::module::Module;
-use crate::value::Value;
+use crate::file_search::code_path::CodePath;
+use crate::parsed_code::module::Module;
+use crate::parsed_code::value::Value;
 
 /// A variable or field with more possible values than this counts as unknown. In minified code, a name such as `e` can
 /// have thousands of values, which reveal nothing about the files that the script opens.
@@ -129,7 +129,7 @@ mod tests {
     use oxc_span::SourceType;
 
     use super::*;
-    use crate::env_helpers::Helpers;
+    use crate::parsed_code::env_helpers::Helpers;
 
     #[test]
     fn a_path_of_the_user_may_start_at_the_module_that_reads_it() {

@@ -4,7 +4,7 @@ use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{Scoping, SymbolId};
 
-use crate::overridden::Overridden;
+use crate::parsed_code::overridden::Overridden;
 
 /// What the code shows about a value without being run.
 #[derive(Debug, Clone, PartialEq)]

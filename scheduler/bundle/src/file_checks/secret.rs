@@ -10,7 +10,7 @@ use program::read_text;
 use program::secret_names::is_name_of_secret;
 use serde_json::Value;
 
-use crate::module::has_code;
+use crate::parsed_code::module::has_code;
 
 /// The end of the first line of any private key in PEM format.
 const PRIVATE_KEY: &str = "PRIVATE KEY-----";
