@@ -221,6 +221,14 @@ pub fn apply(yaml: &str) {
     kubectl(&["apply", "-f", &file(yaml).path().to_string_lossy()]);
 }
 
+/// The same for an admission policy, which Kubernetes 1.29 has only as a beta feature.
+pub fn apply_policy(yaml: &str) {
+    let are_policies_beta =
+        kubectl(&["api-versions"]).contains("admissionregistration.k8s.io/v1beta1");
+    let version = if are_policies_beta { "k8s.io/v1beta1" } else { "k8s.io/v1" };
+    apply(&yaml.replace("k8s.io/v1", version));
+}
+
 /// A file with this content.
 pub(crate) fn file(content: &str) -> NamedTempFile {
     let mut file = NamedTempFile::new().unwrap();

@@ -21,7 +21,10 @@ use protocol::StageName;
 use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
 
+pub use apply::create_objects::CreationError;
+pub use apply::old_job::waiting_for_cluster;
 pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, namespace_with_rbac};
+pub use apply::try_secrets::warn_of_config_maps;
 pub use bundle::Carrier;
 pub use changes::pod_changes::PodChanges;
 pub use input::script;

@@ -33,6 +33,7 @@ use events::{Events, is_warning};
 pub use exit_message::{ends_of_logs, see_log};
 use later_steps::status_before_further_test;
 pub use later_steps::{after_k6, after_k6_without_pod};
+pub use refused_pod::refusal_of_pod_with_secret;
 use refused_pod::refused_pod_status;
 pub use removal::{
     failure_by_storage, has_failed_by_itself, has_failed_without_signal, reason_of_gap,

@@ -7,10 +7,14 @@ use chrono::Utc;
 use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions};
 use delivery::{begin_build, end_with_error};
 use kube::Client;
-use kubernetes::manifest::{Carrier, Manifest, Package, ScriptFile, Summaries};
+use kubernetes::manifest::{
+    Carrier, CreationError, Manifest, Package, ScriptFile, Summaries, waiting_for_cluster,
+    warn_of_config_maps,
+};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
+use program::signs_of_life::with_signs_of_life;
 use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
@@ -238,6 +242,8 @@ enum Creation {
     Complete,
     /// A signal such as Ctrl-C arrived. Any Jobs that were already created have been deleted again.
     Interrupted,
+    /// A cluster has refused the Secrets with a script's files, for this reason. The Jobs have been deleted again.
+    FilesRefused(String),
 }
 
 impl LoadTest {
@@ -254,11 +260,12 @@ impl LoadTest {
             if let Some(load) = options.test.part_of_load {
                 manifest.end_trial_after_k6(&options.job, load)?;
             }
+            let ships_agent = package.is_some();
             manifest.turn_pods_into_runners(
                 &options.job,
                 &options.test.stage,
                 &options.test.settings(),
-                package.as_ref(),
+                ships_agent,
                 has_several_scripts,
             )?;
             if has_several_scripts {
@@ -267,7 +274,6 @@ impl LoadTest {
             }
             check_directories_of_stages(&options.test.result, &manifest.stages()?)?;
             runners += manifest.runners()?;
-            let ships_agent = package.is_some();
             let namespace = manifest.namespace(namespace_option.as_deref())?;
             // `for_clusters` returns one manifest per cluster, in the same order as `clusters`.
             let manifests_of_clusters = manifest.for_clusters(ships_agent)?;
@@ -297,26 +303,74 @@ impl LoadTest {
     /// Creates all Jobs, or none if one fails. With `--min-runners`, a failed one is skipped if enough runners remain.
     async fn create_jobs(&mut self, signals: &mut Signals) -> Result<Creation, Error> {
         tokio::select! {
+            asked = self.ask_clusters() => asked?,
+            _signal = signals.next() => return Ok(Creation::Interrupted),
+        }
+        let creation = self.replace_jobs(signals).await?;
+        let Creation::FilesRefused(why) = creation else {
+            return Ok(creation);
+        };
+        self.give_up_secrets(&why)?;
+        self.replace_jobs(signals).await
+    }
+
+    /// Decides what the scripts' files and the values of `-e` travel in. Nothing changes in the clusters, so an old Job
+    /// keeps running if this fails.
+    async fn ask_clusters(&mut self) -> Result<(), Error> {
+        let mut refusal = None;
+        let mut position = 0;
+        while position < self.jobs.len() {
+            let tries_files = self.carrier.is_none() && refusal.is_none();
+            let question = self.jobs[position].ask_for_secrets(tries_files);
+            match with_signs_of_life(question, waiting_for_cluster).await {
+                Ok(answer) => {
+                    refusal = refusal.or(answer);
+                    position += 1;
+                }
+                // This removes the Job from the list, so `position` then points to the next one.
+                Err(error) => self.leave_out_cluster(position, error)?,
+            }
+        }
+        if let Some(why) = refusal {
+            return self.give_up_secrets(&why);
+        }
+        match self.carrier.get_or_insert(Carrier::Secrets) {
+            Carrier::Secrets => Ok(()),
+            Carrier::ConfigMaps => self.pack_for_config_maps(),
+        }
+    }
+
+    /// Sends the files of all scripts in ConfigMaps from now on. Fails if one of them must not be there.
+    fn give_up_secrets(&mut self, why: &str) -> Result<(), Error> {
+        for job in &self.jobs {
+            job.manifest.check_files_for_config_maps(why)?;
+        }
+        warn_of_config_maps(why);
+        self.carrier = Some(Carrier::ConfigMaps);
+        self.pack_for_config_maps()
+    }
+
+    fn pack_for_config_maps(&mut self) -> Result<(), Error> {
+        for job in &mut self.jobs {
+            if let Some(package) = &mut job.package {
+                *package = package.without_secrets(job.manifest.name())?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn replace_jobs(&mut self, signals: &mut Signals) -> Result<Creation, Error> {
+        tokio::select! {
             deleted = self.delete_old_jobs() => deleted?,
             _signal = signals.next() => return Ok(Creation::Interrupted),
         }
-        tokio::select! {
-            chosen = self.choose_carrier() => chosen?,
-            _signal = signals.next() => return Ok(Creation::Interrupted),
-        }
         let creation = tokio::select! {
-            created = self.create_new_jobs() => created.map(|()| Creation::Complete),
+            created = self.create_new_jobs() => created,
             _signal = signals.next() => Ok(Creation::Interrupted),
         };
-        let is_complete = matches!(creation, Ok(Creation::Complete));
-        if !is_complete {
+        if matches!(creation, Ok(Creation::Interrupted) | Err(_)) {
             // Delete whatever was created before the error or the signal.
-            for job in &self.jobs {
-                job.manifest.delete_job(&job.client).await;
-                if let Some(package) = &job.package {
-                    package.delete(&job.client).await;
-                }
-            }
+            delete_jobs(&self.jobs).await;
         }
         creation
     }
@@ -327,7 +381,7 @@ impl LoadTest {
         let replace = self.options.job.replace;
         let mut position = 0;
         while position < self.jobs.len() {
-            let JobInCluster { cluster_options, client, manifest, .. } = &mut self.jobs[position];
+            let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
             match manifest
                 .delete_old_job(client, cluster_options, replace)
                 .await
@@ -340,52 +394,24 @@ impl LoadTest {
         Ok(())
     }
 
-    /// Decides what the scripts' files travel in.
-    async fn choose_carrier(&mut self) -> Result<(), Error> {
-        let carrier = match self.carrier {
-            Some(carrier) => carrier,
-            None => self.ask_clusters_for_carrier().await?,
-        };
-        self.carrier = Some(carrier);
-        for job in &mut self.jobs {
-            if let Some(package) = &mut job.package {
-                package.carrier = carrier;
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns Secrets, unless a cluster refuses them. Fails if a file must not be in a ConfigMap then.
-    async fn ask_clusters_for_carrier(&mut self) -> Result<Carrier, Error> {
-        let mut position = 0;
-        while position < self.jobs.len() {
-            let answer = self.jobs[position].refusal_of_secrets().await;
-            match answer {
-                Ok(None) => position += 1,
-                Ok(Some(why)) => {
-                    for job in &self.jobs {
-                        job.manifest.check_files_for_config_maps(&why)?;
-                    }
-                    return Ok(Carrier::ConfigMaps);
-                }
-                // This removes the Job from the list, so `position` then points to the next one.
-                Err(error) => self.leave_out_cluster(position, error)?,
-            }
-        }
-        Ok(Carrier::Secrets)
-    }
-
     /// Creates the Job in each cluster. If this fails, `jobs` contains only those that were created.
-    async fn create_new_jobs(&mut self) -> Result<(), Error> {
+    async fn create_new_jobs(&mut self) -> Result<Creation, Error> {
         let mut position = 0;
         while position < self.jobs.len() {
             let JobInCluster { cluster_options, client, manifest, package } = &self.jobs[position];
             let created = manifest
                 .create(client, cluster_options, package.as_ref())
                 .await;
-            let Err(error) = created else {
-                position += 1;
-                continue;
+            let error = match created {
+                Ok(()) => {
+                    position += 1;
+                    continue;
+                }
+                Err(CreationError::FilesRefused(why)) => {
+                    delete_jobs(&self.jobs[..=position]).await;
+                    return Ok(Creation::FilesRefused(why));
+                }
+                Err(CreationError::Other(error)) => error,
             };
             // This removes the Job from the list, so `position` then points to the next one.
             if let Err(fatal_error) = self.leave_out_cluster(position, error) {
@@ -394,7 +420,7 @@ impl LoadTest {
                 return Err(fatal_error);
             }
         }
-        Ok(())
+        Ok(Creation::Complete)
     }
 
     /// Removes the Job at `position` from `jobs` after an error in its cluster, and warns the user. Returns the error
@@ -476,9 +502,13 @@ impl LoadTest {
 }
 
 impl JobInCluster {
-    /// Why the script's files cannot be in Secrets in this cluster. `None` if they can.
-    async fn refusal_of_secrets(&self) -> Result<Option<String>, Error> {
-        let Some(package) = &self.package else {
+    /// Fails if the values of `-e` need a Secret that the user may not create. With `tries_files`, it also returns why
+    /// the script's files cannot be in Secrets in this cluster.
+    async fn ask_for_secrets(&mut self, tries_files: bool) -> Result<Option<String>, Error> {
+        self.manifest
+            .check_right_to_create_secret(&self.client)
+            .await?;
+        let Some(package) = self.package.as_ref().filter(|_| tries_files) else {
             return Ok(None);
         };
         self.manifest
@@ -505,6 +535,16 @@ impl JobInCluster {
             list_files(files);
         }
         Ok(())
+    }
+}
+
+/// Deletes Jobs that were just created, and their ConfigMaps, which in a queue may not have their owner yet.
+async fn delete_jobs(jobs: &[JobInCluster]) {
+    for job in jobs {
+        job.manifest.delete_job(&job.client).await;
+        if let Some(package) = &job.package {
+            package.delete(&job.client).await;
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tminus_tests::job::{apply, kubectl, try_kubectl};
+use tminus_tests::job::{apply_policy, kubectl, try_kubectl};
 use tminus_tests::run::summary;
 use tminus_tests::{Process, Target, program, project, until};
 
@@ -239,11 +239,7 @@ fn create_strict_namespace(name: &str) {
     until("the certificate for pods, which the policies would refuse", || {
         try_kubectl(&["-n", name, "get", "configmap", "kube-root-ca.crt"]).ok()
     });
-    let policy = include_str!("../../jobs/strict-policy.yaml");
-    let are_policies_beta =
-        kubectl(&["api-versions"]).contains("admissionregistration.k8s.io/v1beta1");
-    let version = if are_policies_beta { "k8s.io/v1beta1" } else { "k8s.io/v1" };
-    apply(&policy.replace("k8s.io/v1", version));
+    apply_policy(include_str!("../../jobs/strict-policy.yaml"));
     kubectl(&["label", "namespace", name, "policy=strict"]);
     until("the policies to count", || {
         let forbidden = ["create", "configmap", "no-label", "--dry-run=server"];

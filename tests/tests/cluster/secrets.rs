@@ -97,7 +97,7 @@ fn a_password_and_a_token_are_only_in_the_secret(mode: Mode) {
         let question = [&pipeline, "-n", &job.name, "auth", "can-i", verb, "secrets"];
         assert!(try_kubectl(&question).is_err(), "{verb}");
     }
-    assert_eq!(job.get(&["secrets", "-o", "name"]).lines().count(), 2);
+    assert_eq!(job.get(&["secrets", "-o", "name"]).lines().count(), 1);
     kubectl(&["-n", &job.name, "delete", "job", "logs-its-login"]);
     until("the Secrets' end", || {
         job.get(&["secrets", "-o", "name"]).is_empty().then_some(())

@@ -394,16 +394,14 @@ fn packed_files(server: &ApiServer) -> Vec<String> {
 
 /// The files of the script that these ConfigMaps or Secrets bring.
 fn files_in(objects: &[Value]) -> Vec<String> {
-    let mut parts = parts_in(objects);
-    parts.retain(Part::has_files);
-    let names = names_in_archive(&parts);
+    let names = names_in_archive(&parts_in(objects));
     names
         .iter()
-        .map(|name| name.strip_prefix("files/").unwrap().to_owned())
+        .filter_map(|name| Some(name.strip_prefix("files/")?.to_owned()))
         .collect()
 }
 
-/// The agents that the ConfigMaps bring.
+/// All that the ConfigMaps bring.
 fn packed_agents(server: &ApiServer) -> Vec<String> {
     names_in_archive(&parts_in(&server.config_maps()))
 }

@@ -5,9 +5,10 @@
 pub mod apply_rbac;
 pub mod create_objects;
 pub mod field_owners;
+mod job_secrets;
 pub mod old_job;
 pub mod owned_secret;
 mod passed_secret;
 pub mod printed;
 pub mod rbac;
-mod try_secrets;
+pub mod try_secrets;

@@ -41,6 +41,13 @@ pub fn refused_pod_status(message: &str, number: usize) -> Status {
     }
 }
 
+/// The reason in a `message` as above, if a rule forbids the pod for good, and speaks of Secrets.
+pub fn refusal_of_pod_with_secret(message: &str) -> Option<String> {
+    let why = without_pod_name(message);
+    let is_for_good = matches!(refused_pod_status(message, 1), Status::Stuck(_));
+    (is_for_good && why.to_lowercase().contains("secret")).then(|| why.to_owned())
+}
+
 fn needs_change(why: String) -> Status {
     Status::Stuck(Stuck::NeedsChange(why))
 }
@@ -112,6 +119,21 @@ fn amounts_after<'a>(message: &'a str, label: &str) -> BTreeMap<&'a str, f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_lasting_refusal_that_speaks_of_secrets_is_blamed_on_them() {
+        let pod = r#"Error creating: pods "secrets-0-x7k2p" is forbidden:"#;
+        let webhook = r#"Error creating: admission webhook "a" denied the request:"#;
+        for (message, expected) in [
+            (format!("{pod} the policy 'a' denied request: do not mount Secrets"), true),
+            (format!("{webhook} spec.volumes[2].projected.sources[0].secret is set"), true),
+            (format!("{pod} violates PodSecurity"), false),
+            (format!("{webhook} no limits"), false),
+            (r#"Error creating: failed calling webhook "secrets": EOF"#.to_owned(), false),
+        ] {
+            assert_eq!(refusal_of_pod_with_secret(&message).is_some(), expected, "{message}");
+        }
+    }
 
     #[test]
     fn a_pod_that_can_never_be_created_is_told_from_one_that_has_to_wait() {

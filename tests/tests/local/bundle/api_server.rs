@@ -114,6 +114,14 @@ impl ApiServer {
         lock(&self.objects).forbids_secret_volumes = true;
     }
 
+    /// Adds the Job of an earlier run of a script, which is not over.
+    pub fn add_old_job(&self, name: &str) {
+        let pod = json!({"metadata": {"labels": {"tminus/runner": "true"}}});
+        let spec = json!({"suspend": true, "template": pod});
+        lock(&self.objects).job =
+            Some(json!({"metadata": {"name": name, "uid": "old"}, "spec": spec}));
+    }
+
     /// The Job, if one was created.
     pub fn job(&self) -> Option<Value> {
         lock(&self.objects).job.clone()
@@ -263,6 +271,12 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             objects.job = Some(job.clone());
             Answer { code: 200, body: job }
         }
+        "DELETE" if kind == "jobs" => {
+            // The Job owns all of them.
+            objects.secrets.clear();
+            let job = objects.job.take();
+            job.map_or(refusal(404), |body| Answer { code: 200, body })
+        }
         "POST" if request.path.ends_with("/selfsubjectaccessreviews") => {
             let mut review = request.body.clone();
             review["status"] = json!({"allowed": !objects.forbids_secrets});
@@ -272,6 +286,9 @@ fn answer(request: &Request, objects: &mut Objects) -> Answer {
             let volumes = &request.body["spec"]["template"]["spec"]["volumes"];
             if objects.forbids_secret_volumes && volumes.to_string().contains(r#""secret":"#) {
                 return refusal_because(422, "the policy denied the request");
+            }
+            if objects.job.is_some() {
+                return refusal(409);
             }
             Answer { code: 201, body: request.body.clone() }
         }

@@ -1,5 +1,6 @@
 //! A script's files travel in Secrets, or in ConfigMaps if the cluster refuses those.
 
+use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -7,11 +8,18 @@ use tminus_tests::{Process, program};
 
 use super::api_server::{ApiServer, Trouble};
 use super::secret_files::directory_with;
-use super::{files_in, packed_agents, scheduler};
+use super::{files_in, packed_agents, parts_in, scheduler};
 
 const WARNING: &str = "the script's files go into ConfigMaps";
 
 type AddObstacle = fn(&ApiServer);
+
+/// What a dry run shows, and a part of the message about it.
+const OBSTACLES: [(AddObstacle, &str); 3] = [
+    (ApiServer::forbid_secrets, "--rights-only"),
+    (ApiServer::forbid_secret_volumes, "the policy denied"),
+    (|server| server.add_quota(0), "kubectl edit quota -n test"),
+];
 
 /// Git ignores two of the script's files. One has a password, and one only seems to.
 fn repository() -> TempDir {
@@ -26,10 +34,11 @@ fn repository() -> TempDir {
 }
 
 #[test]
-fn the_files_follow_the_values_in_secrets_that_the_job_owns() {
+fn the_files_and_the_values_share_one_secret_that_the_job_owns() {
     let repository = repository();
     for options in [&[][..], &["--start-only", "--warm-up=25%"]] {
         let server = ApiServer::start(Trouble::None, None);
+        server.add_quota(1);
         let mut command = scheduler("main.js", repository.path(), None, &server);
         let output = Process::start(command.args(options)).ends_with(69);
         assert!(!output.contains(WARNING), "{output}");
@@ -37,7 +46,7 @@ fn the_files_follow_the_values_in_secrets_that_the_job_owns() {
         assert_eq!(server.config_maps().len(), 1);
 
         let secrets = server.secrets();
-        assert_eq!(files_in(&secrets[1..]), ["main.js", "secrets.js", "seed.json"], "{output}");
+        assert_eq!(files_in(&secrets), ["main.js", "secrets.js", "seed.json"], "{output}");
         let job = server.job().unwrap();
         for secret in &secrets {
             assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], job["metadata"]["uid"]);
@@ -79,12 +88,7 @@ fn a_dry_run_still_searches_what_git_ignores() {
 #[test]
 fn a_cluster_that_refuses_secrets_gets_config_maps_and_one_warning() {
     let repository = repository();
-    let obstacles: [(AddObstacle, &str); 3] = [
-        (ApiServer::forbid_secrets, "--rights-only"),
-        (ApiServer::forbid_secret_volumes, "the policy denied"),
-        (|server| server.add_quota(0), "kubectl edit quota -n test"),
-    ];
-    for (add_obstacle, says) in obstacles {
+    for (add_obstacle, says) in OBSTACLES {
         let server = ApiServer::start(Trouble::None, None);
         add_obstacle(&server);
         // It has no `-e`, whose value would need a Secret too.
@@ -97,6 +101,7 @@ fn a_cluster_that_refuses_secrets_gets_config_maps_and_one_warning() {
         assert_eq!(output.matches(WARNING).count(), 1, "{output}");
         assert!(output.contains(says) && output.contains("created the Job"), "{output}");
         assert_eq!(files_in(&server.config_maps()), ["plain.js"], "{output}");
+        assert_eq!(server.config_maps().len(), 1);
         assert!(server.secrets().is_empty());
         let job = server.job().unwrap().to_string();
         assert!(!job.contains(r#""secret":"#), "{job}");
@@ -104,14 +109,36 @@ fn a_cluster_that_refuses_secrets_gets_config_maps_and_one_warning() {
 }
 
 #[test]
-fn a_quota_with_room_for_only_some_secrets_gets_its_cure() {
+fn a_file_that_needs_a_secret_is_refused_before_the_old_job_is_replaced() {
     let repository = repository();
+    for (add_obstacle, says) in OBSTACLES {
+        let server = ApiServer::start(Trouble::None, None);
+        add_obstacle(&server);
+        server.add_old_job("main");
+        let mut command = scheduler("main.js", repository.path(), None, &server);
+        let output = Process::start(command.arg("--replace")).ends_with(64);
+        assert!(output.contains("seed.json") && output.contains(says), "{output}");
+        assert_eq!(server.job().unwrap_or_default()["metadata"]["uid"], "old", "{output}");
+    }
+}
+
+#[test]
+fn a_quota_with_room_for_only_some_secrets_gets_config_maps() {
+    let script = "open('./upload.bin'); export default () => {}";
+    let directory = directory_with(&[("main.js", script)]);
+    let random: Vec<u8> = (0..600_000).map(|_| rand::random()).collect();
+    fs::write(directory.path().join("upload.bin"), random).unwrap();
     let server = ApiServer::start(Trouble::None, None);
     server.add_quota(1);
-    let mut command = scheduler("main.js", repository.path(), None, &server);
+    let mut command = scheduler("main.js", directory.path(), None, &server);
     let output = Process::start(&mut command).ends_with(69);
-    for text in ["files need 1 Secret", "delete old ones", "kubectl edit quota -n test"] {
-        assert!(output.contains(text), "{output}");
-    }
-    assert!(server.config_maps().is_empty());
+    assert_eq!(output.matches(WARNING).count(), 1, "{output}");
+    assert!(
+        output.contains("delete old ones") && output.contains("created the Job"),
+        "{output}"
+    );
+    assert_eq!(files_in(&server.config_maps()), ["main.js", "upload.bin"], "{output}");
+    // This one has the value of `-e`.
+    assert_eq!(server.secrets().len(), 1);
+    assert!(parts_in(&server.secrets()).is_empty());
 }

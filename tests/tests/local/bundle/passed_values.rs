@@ -46,12 +46,12 @@ impl Shop {
 
     fn secrets_with_values(&self) -> Vec<Value> {
         let mut secrets = self.server.secrets();
-        secrets.retain(|secret| {
-            secret["metadata"]["name"]
-                .as_str()
-                .unwrap()
-                .starts_with("tminus-passed-")
-        });
+        for secret in &mut secrets {
+            // A part of the script's files has its Secret's name as its key.
+            let name = secret["metadata"]["name"].as_str().unwrap().to_owned();
+            secret["data"].as_object_mut().unwrap().remove(&name);
+        }
+        secrets.retain(|secret| secret["data"] != json!({}));
         secrets
     }
 
@@ -97,6 +97,18 @@ fn only_the_secret_has_the_values() {
         .ends_with(69);
     shop.assert_all_is_passed(&output);
     assert_eq!(packed_files(&shop.server), ["main.js"]);
+}
+
+#[test]
+fn a_large_secret_source_has_a_secret_of_its_own() {
+    let shop = Shop::new();
+    shop.write("keys.txt", &"key=marked\n".repeat(70_000));
+    let output = shop.run(&format!("main.js {PASSING}")).ends_with(69);
+    let [values, files] = &shop.server.secrets()[..] else {
+        panic!("{output}")
+    };
+    assert!(values["data"]["secret-source-0"].is_string());
+    assert_eq!(files["data"].as_object().unwrap().len(), 1);
 }
 
 #[test]

@@ -20,16 +20,39 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::field_owners::{OWNER, take_over_fields};
+use super::job_secrets::JobSecrets;
 use super::old_job::still_runs;
-use crate::manifest::changes::agent_in_pods::mount_files;
+use super::try_secrets::{explain_refusal, refusal_of_first_pod};
 use crate::manifest::changes::pull_secrets::add_pull_secrets;
-use crate::manifest::changes::typed_values::SecretData;
-use crate::manifest::{Manifest, Package, check_namespace, pod_spec_mut};
+use crate::manifest::{Manifest, Package, check_namespace};
 use crate::parse_errors::describe_type_error;
 use crate::{ClusterOptions, job_objects};
 
 /// How long this program tries to delete one object that it created. It stays if the API server is unreachable.
 pub const DELETE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the pods of a Job in a queue wait for the script's files. On a slow uplink, the largest take 5 minutes.
+const UPLOAD_DEADLINE: Duration = Duration::from_mins(10);
+
+/// Why a Job was not created, or was deleted again.
+pub enum CreationError {
+    /// The script's files cannot be in Secrets, for this reason. ConfigMaps may still work.
+    FilesRefused(String),
+    Other(Error),
+}
+
+impl<T: Into<Error>> From<T> for CreationError {
+    fn from(error: T) -> Self {
+        Self::Other(error.into())
+    }
+}
+
+/// Who lets a new Job create its pods.
+#[derive(Clone, Copy, PartialEq)]
+enum Starter {
+    ThisProgram,
+    /// A queue, or the user.
+    Others,
+}
 
 impl Manifest {
     /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. Cluster-scoped objects are
@@ -61,7 +84,7 @@ impl Manifest {
         client: &Client,
         cluster: &ClusterOptions,
         package: Option<&Package>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), CreationError> {
         // Create the Job last, because its pods may need the other objects, such as a service account or a ConfigMap.
         for object in &self.other_objects {
             match apply(client, object).await {
@@ -69,24 +92,25 @@ impl Manifest {
                 Err(error @ Error::UnknownKind { .. }) => {
                     warn_once(format!("{error}. The test runs without this object"));
                 }
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.into()),
                 Ok(()) => {}
             }
         }
         // Create the permissions of the runners' service account, if they are missing.
         self.apply_rbac(client).await?;
-        let secret = self.new_secret_name();
-        let (mut job, data) = self.job_with_secret(&secret);
-        if let Some(package) = package {
-            mount_files(pod_spec_mut(&mut job), package, package.carrier);
-        }
+        let (mut job, secrets) = self.job_with_secrets(package);
         // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;
-        if package.is_none() && data.is_empty() {
-            return self.create_job(client, cluster, &job).await;
+        if package.is_none() && secrets.is_empty() {
+            return Ok(self.create_job(client, cluster, &job).await?);
         }
 
         let completed = if is_started_by_others(&self.typed_job()?) {
+            if has_files_in_secrets(package) {
+                // A queue may start the Job at once. Its pods then wait for the Secrets, but must not keep their place
+                // in the queue forever if this program is killed.
+                job["spec"]["activeDeadlineSeconds"] = json!(UPLOAD_DEADLINE.as_secs());
+            }
             match package {
                 Some(package) => {
                     self.create_after_package(client, cluster, &job, package)
@@ -94,15 +118,14 @@ impl Manifest {
                 }
                 None => self.create_job(client, cluster, &job).await?,
             }
-            // If a queue starts the Job at once, its pods wait for the Secrets.
-            let secrets = self.create_secrets(client, &secret, data, package);
-            secrets.await.map(|_job| ())
+            self.complete(client, cluster, secrets, package, Starter::Others)
+                .await
         } else {
             // Create the Job first, because its Secrets and ConfigMaps need its UID to name it as their
             // owner. Keep it suspended until they exist, so that no pod starts without them.
             job["spec"]["suspend"] = json!(true);
             self.create_job(client, cluster, &job).await?;
-            self.complete_and_resume(client, &secret, data, package)
+            self.complete(client, cluster, secrets, package, Starter::ThisProgram)
                 .await
         };
         if completed.is_err() {
@@ -169,44 +192,45 @@ impl Manifest {
         Ok(())
     }
 
-    /// Creates the Job's Secrets, and returns the Job as the API server has it. They must come after the Job, because
+    /// Gives the new Job what it still lacks, and then lets it create its pods. Its Secrets must come after it, because
     /// a pipeline could neither give them their owner later, nor delete them.
-    async fn create_secrets(
+    async fn complete(
         &self,
         client: &Client,
-        secret: &str,
-        data: SecretData,
+        cluster: &ClusterOptions,
+        secrets: JobSecrets,
         package: Option<&Package>,
-    ) -> Result<Job, Error> {
+        starter: Starter,
+    ) -> Result<(), CreationError> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
-        // The values come first, so that a pod that has its files never waits for them.
-        self.create_passed_secret(client, secret, data, &job)
+        let has_files = has_files_in_secrets(package);
+        self.create_secrets(client, cluster, secrets, &job, has_files)
             .await?;
-        if let Some(package) = package {
-            package.create_secrets(client, &job).await?;
+
+        if starter == Starter::ThisProgram {
+            if let Some(package) = package {
+                package.create_config_maps(client, &job).await?;
+            }
+            // The manifest named no queue, but Kueue may have put the Job into a default one. Only Kueue may resume it then.
+            if job_objects::queue(&job).is_none() {
+                self.change_job(client, json!({"suspend": false})).await?;
+            }
+        } else if has_files {
+            self.change_job(client, json!({"activeDeadlineSeconds": null}))
+                .await?;
         }
-        Ok(job)
+
+        if has_files && let Some(refusal) = refusal_of_first_pod(client, &job).await {
+            let why = explain_refusal(&refusal, cluster, client.default_namespace());
+            return Err(CreationError::FilesRefused(why));
+        }
+        Ok(())
     }
 
-    /// Creates the Secrets and ConfigMaps for the suspended Job, and then lets the Job create its pods.
-    async fn complete_and_resume(
-        &self,
-        client: &Client,
-        secret: &str,
-        data: SecretData,
-        package: Option<&Package>,
-    ) -> Result<(), Error> {
-        let job = self.create_secrets(client, secret, data, package).await?;
-        if let Some(package) = package {
-            package.create_config_maps(client, &job).await?;
-        }
-        if job_objects::queue(&job).is_some() {
-            // The manifest named no queue, but Kueue put the Job into a default one. Only Kueue may resume it now.
-            return Ok(());
-        }
+    async fn change_job(&self, client: &Client, spec: Value) -> kube::Result<()> {
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        let change = Patch::Merge(json!({"spec": {"suspend": false}}));
+        let change = Patch::Merge(json!({"spec": spec}));
         let options = PatchParams::default();
         retry_while_busy(|| jobs.patch(self.name(), &options, &change)).await?;
         Ok(())
@@ -225,6 +249,10 @@ impl Manifest {
 /// Whether a queue or the user decides when the Job starts, so that this program must not resume it.
 fn is_started_by_others(job: &Job) -> bool {
     job_objects::is_suspended(job) || job_objects::queue(job).is_some()
+}
+
+fn has_files_in_secrets(package: Option<&Package>) -> bool {
+    package.is_some_and(|package| package.in_secrets.is_some())
 }
 
 /// Creates or changes an object as `kubectl apply --server-side` does.

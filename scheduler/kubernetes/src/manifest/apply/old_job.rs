@@ -32,24 +32,20 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_PODS: usize = 3;
 
 impl Manifest {
-    /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running, if
-    /// tminus has not created it, or if the new one could not get its Secret.
+    /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running, or if
+    /// tminus has not created it.
     ///
     /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.
     pub async fn delete_old_job(
-        &mut self,
+        &self,
         client: &Client,
         cluster: &ClusterOptions,
         replace: bool,
     ) -> Result<(), Error> {
-        let name = self.name().to_owned();
+        let name = self.name();
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        let search = async {
-            self.check_right_to_create_secret(client).await?;
-            Ok::<_, Error>(retry_while_busy(|| jobs.get_opt(&name)).await?)
-        };
-        let waiting_for_cluster = || "still waiting for the cluster to respond".to_owned();
+        let search = retry_while_busy(|| jobs.get_opt(name));
         let Some(job) = with_signs_of_life(search, waiting_for_cluster).await? else {
             return Ok(());
         };
@@ -108,6 +104,10 @@ impl Manifest {
             ),
         )
     }
+}
+
+pub fn waiting_for_cluster() -> String {
+    "still waiting for the cluster to respond".to_owned()
 }
 
 fn is_job_of_script(job: &Job) -> bool {

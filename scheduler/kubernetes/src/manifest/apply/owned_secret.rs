@@ -59,15 +59,12 @@ pub fn owned_secret(name: &str, data: SecretData, job: &Job) -> Secret {
     }
 }
 
-pub async fn create_secret(
-    client: &Client,
-    secret: &Secret,
-    options: &PostParams,
-) -> kube::Result<()> {
+pub async fn create_secret(client: &Client, secret: &Secret) -> kube::Result<()> {
+    let options = PostParams::default();
     let secrets = Api::<Secret>::default_namespaced(client.clone());
     let began = Instant::now();
     loop {
-        let error = match retry_while_busy(|| secrets.create(options, secret)).await {
+        let error = match retry_while_busy(|| secrets.create(&options, secret)).await {
             Ok(_) => return Ok(()),
             // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
             Err(kube::Error::Api(status)) if status.reason == reason::ALREADY_EXISTS => {
@@ -75,8 +72,7 @@ pub async fn create_secret(
             }
             Err(error) => error,
         };
-        let obstacle = refusal_in(&error).map(Obstacle::from_message);
-        if obstacle != Some(Obstacle::FullQuota) || began.elapsed() > QUOTA_TIMEOUT {
+        if !refusal_in(&error).is_some_and(is_full_quota) || began.elapsed() > QUOTA_TIMEOUT {
             return Err(error);
         }
         sleep(QUOTA_POLL_INTERVAL).await;
@@ -91,6 +87,11 @@ pub fn refusal_in(error: &kube::Error) -> Option<&str> {
     // An admission policy refuses with any code, and so does a webhook that is out of order.
     let is_from_policy = status.message.contains("denied") || status.message.contains("webhook");
     (status.code == 403 || is_from_policy).then_some(status.message.as_str())
+}
+
+/// Whether a message from [`refusal_in`] says that there would be room without the Secrets that exist.
+pub fn is_full_quota(refusal: &str) -> bool {
+    Obstacle::from_message(refusal) == Obstacle::FullQuota
 }
 
 /// What to do about a message from [`refusal_in`].

@@ -1,28 +1,24 @@
-//! Creates the Secret with the values that the user passes on from this machine.
+//! What happens if the values that the user passes on from this machine cannot have their Secret.
 
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::authorization::v1::{
     ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
 };
-use k8s_openapi::api::batch::v1::Job;
 use kube::api::PostParams;
 use kube::{Api, Client};
 use model::Error;
 use program::warn_once;
 use protocol::store::retry::retry_while_busy;
 
-use super::owned_secret::{create_secret, cure, owned_secret, refusal_in};
+use super::owned_secret::cure;
 use crate::manifest::Manifest;
-use crate::manifest::changes::typed_values::{SecretData, TypedValue};
+use crate::manifest::changes::typed_values::TypedValue;
 
 impl Manifest {
     /// If the user may not create a Secret, this leaves the typed values in the Job. It fails if one of them looks
     /// like a secret, or if there are others.
-    pub(super) async fn check_right_to_create_secret(
-        &mut self,
-        client: &Client,
-    ) -> Result<(), Error> {
+    pub async fn check_right_to_create_secret(&mut self, client: &Client) -> Result<(), Error> {
         let needs_secret = !self.passed_values.is_empty() || !self.typed_values.is_empty();
         if !needs_secret || may_create_secret(client).await? {
             return Ok(());
@@ -58,46 +54,20 @@ impl Manifest {
         options.join(" and ")
     }
 
-    /// `job`: the Job as the API server has it.
-    pub(super) async fn create_passed_secret(
-        &self,
-        client: &Client,
-        name: &str,
-        data: SecretData,
-        job: &Job,
-    ) -> Result<(), Error> {
-        if data.is_empty() {
-            return Ok(());
-        }
-        let secret = owned_secret(name, data, job);
-        let Err(error) = create_secret(client, &secret, &PostParams::default()).await else {
-            return Ok(());
+    /// `refusal`: why the API server has refused the Secret of a user who has the right to create one.
+    pub(super) fn refusal_of_values(&self, refusal: &str, namespace: &str) -> Error {
+        let cure = cure(refusal, namespace);
+        let typing = if self.passed_values.is_empty() {
+            ""
+        } else {
+            "write the values out as `-e NAME=VALUE` or `--secret-source mock=KEY=VALUE`, "
         };
-        let Some(refusal) = refusal_in(&error) else {
-            return Err(error.into());
-        };
-        let has_passed_values = !self.passed_values.is_empty();
-        Err(Error::Refused(explain_refusal(
-            refusal,
-            client.default_namespace(),
-            has_passed_values,
-        )))
+        Error::Refused(format!(
+            "values such as those of -e go into a Secret, which the cluster refuses: {refusal}. {cure}. Or leave them in \
+             the Job, where anyone who can read it sees them: {typing}add `--dry-run > printed.yaml`, and then run \
+             `tminus run -f printed.yaml` without these values"
+        ))
     }
-}
-
-/// `message`: why the API server has refused the Secret of a user who has the right to create one.
-fn explain_refusal(message: &str, namespace: &str, has_passed_values: bool) -> String {
-    let cure = cure(message, namespace);
-    let typing = if has_passed_values {
-        "write the values out as `-e NAME=VALUE` or `--secret-source mock=KEY=VALUE`, "
-    } else {
-        ""
-    };
-    format!(
-        "values such as those of -e go into a Secret, which the cluster refuses: {message}. {cure}. Or leave them in \
-         the Job, where anyone who can read it sees them: {typing}add `--dry-run > printed.yaml`, and then run \
-         `tminus run -f printed.yaml` without these values"
-    )
 }
 
 async fn may_create_secret(client: &Client) -> kube::Result<bool> {

@@ -1,12 +1,11 @@
 //! Puts tminus-agent into the pods of a Job whose images do not contain it.
 //!
-//! The agent and the script's files arrive as two compressed archives, the [`Package`], which are split into parts
-//! that fit into ConfigMaps and Secrets. An init container joins and unpacks them.
+//! The agent and the script's files arrive as compressed archives, the [`Package`], which are split into parts that
+//! fit into ConfigMaps and Secrets. An init container joins and unpacks them.
 //!
 //! Each container that runs k6 mounts the agent as `/usr/local/sbin/k6` ([`AGENT_MOUNT`]), which comes first on the
 //! PATH. So the command `k6` starts the agent, which then starts the real k6.
 
-use bundle::Carrier;
 use model::Error;
 use program::guessed_k6::{k6_in_shell, needs_shell, runs_k6_itself};
 use serde_json::{Value, json};
@@ -16,21 +15,21 @@ use crate::job_objects::{
 };
 use crate::manifest::Package;
 use crate::manifest::lists::{append, insert};
-use crate::manifest::shipping::package::Part;
 
 /// The pod's directory for the unpacked agent and the script's files.
 const POD_DIRECTORY: &str = "/tminus";
 /// The pod's directory for the script's files.
 pub const FILES_DIRECTORY: &str = "/tminus/files";
-/// The init container's directory for the parts of the agent's archive.
+/// The init container's directory for the parts in ConfigMaps.
 const PARTS_DIRECTORY: &str = "/tminus-parts";
-/// The same for the script's files.
+/// The same for those in Secrets.
 const FILE_PARTS_DIRECTORY: &str = "/tminus-file-parts";
 /// The init container's shell script:
 ///
 /// 1. It waits up to two minutes for all parts of an archive, because a busy cluster may deliver them late. `set --`
 ///    makes the files its arguments, so `$#` is their number. `-e "$1"` is false if the `*` matches no file yet.
-/// 2. It joins the parts, verifies the checksum, and unpacks the archive. It does both for the agent, and for any files.
+/// 2. It joins the parts, verifies the checksum, and unpacks the archive. It does both for the ConfigMaps, and for any
+///    Secrets.
 /// 3. It picks the agent for this node's architecture, or else `any`, an agent whose architecture is unknown.
 /// 4. It checks that this agent works on the node, by having it start `true` instead of k6.
 ///
@@ -128,18 +127,16 @@ fn check_shell(container: &PodContainer) -> Result<(), Error> {
     Ok(())
 }
 
-/// Adds an init container that runs before all others and unpacks the agent.
+/// Adds an init container that runs before all others and unpacks the agent. [`mount_package`] gives it the parts.
 ///
 /// `first_container`: the first one that needs the agent. The init container uses the same image and limits.
-pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &Package) {
-    let parts = package.agent_parts();
+pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer) {
     let mut unpacking = json!({
         "name": UNPACKING,
         "command": ["/bin/sh", "-c", UNPACK],
-        "env": [{"name": "PARTS", "value": parts.len().to_string()}, {"name": "SHA256", "value": package.agent.sha256}],
         // If this container fails, the pod's status contains its last output.
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_DIRECTORY}, {"name": "tminus", "mountPath": POD_DIRECTORY}],
+        "volumeMounts": [{"name": "tminus", "mountPath": POD_DIRECTORY}],
     });
     // Copy the k6 container's settings: the node pulls that image anyway, and if the cluster's policies accept these
     // settings in one container, they accept them in this one too.
@@ -152,43 +149,43 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
         }
     }
     insert(&mut pod["initContainers"], 0, [unpacking]);
-
-    append(
-        &mut pod["volumes"],
-        volume_of_parts("tminus-parts", &parts, Carrier::ConfigMaps),
-    );
     append(&mut pod["volumes"], json!({"name": "tminus", "emptyDir": {}}));
 }
 
-/// Gives the init container of [`add_unpacking`] the script's files too, if there are any.
-pub fn mount_files(pod: &mut Value, package: &Package, carrier: Carrier) {
-    let Some(files) = &package.files else {
+/// Gives the init container of [`add_unpacking`] the parts of the package, and their checksums.
+pub fn mount_package(pod: &mut Value, package: &Package) {
+    let parts = package.parts_in_config_maps();
+    // These are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
+    let sources = parts
+        .iter()
+        .map(|part| json!({"configMap": {"name": part.name, "optional": true}}));
+    mount_parts(pod, "tminus-parts", PARTS_DIRECTORY, sources.collect());
+    tell_unpacking(pod, "PARTS", &parts.len().to_string());
+    tell_unpacking(pod, "SHA256", &package.in_config_maps.sha256);
+
+    let Some(files) = &package.in_secrets else {
         return;
     };
-    let parts = package.file_parts();
-    append(&mut pod["volumes"], volume_of_parts(FILE_PARTS_VOLUME, &parts, carrier));
-
-    let unpacking = &mut pod["initContainers"][0];
-    let mount = json!({"name": FILE_PARTS_VOLUME, "mountPath": FILE_PARTS_DIRECTORY});
-    append(&mut unpacking["volumeMounts"], mount);
-    append(
-        &mut unpacking["env"],
-        json!({"name": "FILE_PARTS", "value": parts.len().to_string()}),
-    );
-    append(&mut unpacking["env"], json!({"name": "FILES_SHA256", "value": files.sha256}));
+    let parts = package.parts_in_secrets();
+    // A queue can start a pod before these exist. The kubelet waits for them, whereas it would add optional ones only a
+    // minute later. `items` leaves out the values of `-e`, which may be in the same Secret.
+    let sources = parts.iter().map(|part| {
+        json!({"secret": {"name": part.name, "items": [{"key": part.name, "path": part.name}]}})
+    });
+    mount_parts(pod, FILE_PARTS_VOLUME, FILE_PARTS_DIRECTORY, sources.collect());
+    tell_unpacking(pod, "FILE_PARTS", &parts.len().to_string());
+    tell_unpacking(pod, "FILES_SHA256", &files.sha256);
 }
 
-/// A volume that shows all parts in one directory.
-fn volume_of_parts(name: &str, parts: &[Part], carrier: Carrier) -> Value {
-    let sources: Vec<_> = parts
-        .iter()
-        .map(|part| match carrier {
-            // These are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
-            Carrier::ConfigMaps => json!({"configMap": {"name": part.name, "optional": true}}),
-            // A queue can start a pod before these exist. The kubelet waits for them, whereas it would add optional
-            // ones only a minute later.
-            Carrier::Secrets => json!({"secret": {"name": part.name}}),
-        })
-        .collect();
-    json!({"name": name, "projected": {"sources": sources}})
+/// Adds a volume that shows the parts of all `sources` in one directory.
+fn mount_parts(pod: &mut Value, volume: &str, directory: &str, sources: Value) {
+    let mut parts = json!({"name": volume});
+    parts["projected"]["sources"] = sources;
+    append(&mut pod["volumes"], parts);
+    let mount = json!({"name": volume, "mountPath": directory});
+    append(&mut pod["initContainers"][0]["volumeMounts"], mount);
+}
+
+fn tell_unpacking(pod: &mut Value, name: &str, value: &str) {
+    append(&mut pod["initContainers"][0]["env"], json!({"name": name, "value": value}));
 }

@@ -19,21 +19,21 @@ use crate::manifest::input::stage_containers::{
 };
 use crate::manifest::k6_outputs::cloud_output::warn_of_separate_cloud_tests;
 use crate::manifest::lists::{append, items_mut};
-use crate::manifest::{Manifest, Package, pod_spec_mut};
+use crate::manifest::{Manifest, pod_spec_mut};
 use crate::{JobOptions, job_objects};
 
 impl Manifest {
     /// Changes the Job so that each of its pods is a runner: its containers start the agent, which starts their k6.
     ///
     /// - `settings`: those of the main test.
-    /// - `package`: brings the agent into the pods. `None` if the Job's images contain one.
+    /// - `ships_agent`: false if the Job's images contain the agent.
     /// - `is_one_of_several`: whether the load test has other scripts, too.
     pub fn turn_pods_into_runners(
         &mut self,
         options: &JobOptions,
         stage_options: &StageOptions,
         settings: &StageSettings,
-        package: Option<&Package>,
+        ships_agent: bool,
         is_one_of_several: bool,
     ) -> Result<(), Error> {
         let runners = self.runners()?;
@@ -51,7 +51,6 @@ impl Manifest {
         let job = self.typed_job()?;
         // Each of these containers is a test stage: a warm-up in an init container, or the main test, which comes last.
         let mut stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
-        let ships_agent = package.is_some();
         if !ships_agent {
             leave_plain_k6_alone(&mut stages, &options.stages);
         }
@@ -109,10 +108,10 @@ impl Manifest {
         // Give the agents the service account's token. This must happen before the account is set below, because
         // `mount_token` checks whether the manifest itself names one.
         mount_token(pod, &container_pointers);
-        if let Some(package) = package {
+        if ships_agent {
             // Add the init container that unpacks the agent. Do this last, because it goes in front of the other init
             // containers, and so shifts the positions that the JSON pointers refer to.
-            add_unpacking(pod, &stages[0].container, package);
+            add_unpacking(pod, &stages[0].container);
         }
 
         // An agent needs a service account to report to the API server.

@@ -1,9 +1,9 @@
 //! Packs tminus-agent and a script's files, so that ConfigMaps and Secrets can bring them into pods.
 
-use std::fs;
 use std::io::{self, Write};
+use std::{fs, iter};
 
-use bundle::Carrier;
+use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use flate2::{Compression, GzBuilder};
 use model::{Error, on_file};
@@ -31,12 +31,10 @@ pub const ANY_MACHINE: &str = "any";
 pub struct Package {
     /// The prefix of the parts' names.
     name: String,
-    /// It always travels in ConfigMaps.
-    pub(crate) agent: Archive,
-    /// The script's files. `None` if the user provides a manifest.
-    pub(crate) files: Option<Archive>,
-    /// What the script's files travel in.
-    pub carrier: Carrier,
+    /// The agent, and the script's files if a cluster refuses Secrets.
+    pub(crate) in_config_maps: Archive,
+    /// The script's files. `None` if the user provides a manifest, or if a cluster refuses Secrets.
+    pub(crate) in_secrets: Option<Archive>,
 }
 
 /// A compressed tar archive.
@@ -71,9 +69,8 @@ impl Package {
         }
         Ok(Self {
             name: new_name(manifest.name()),
-            agent,
-            files,
-            carrier: Carrier::Secrets,
+            in_config_maps: agent,
+            in_secrets: files,
         })
     }
 
@@ -83,29 +80,25 @@ impl Package {
         Self { name: new_name(job), ..self.clone() }
     }
 
-    pub(crate) fn agent_parts(&self) -> Vec<Part<'_>> {
-        self.agent.parts(&self.name)
-    }
-
-    pub(crate) fn file_parts(&self) -> Vec<Part<'_>> {
-        match &self.files {
-            Some(files) => files.parts(&format!("{}-files", self.name)),
-            None => Vec::new(),
+    /// The same files, all in ConfigMaps. They share one archive with the agent, and so need as few as possible.
+    pub fn without_secrets(&self, job: &str) -> Result<Self, Error> {
+        let mut builder = Archive::builder();
+        for archive in iter::once(&self.in_config_maps).chain(&self.in_secrets) {
+            let copied = archive.copy_into(&mut builder);
+            copied.map_err(on_file("the package"))?;
         }
+        let in_config_maps = Archive::from_builder(builder)?;
+        Ok(Self { name: new_name(job), in_config_maps, in_secrets: None })
     }
 
     pub(crate) fn parts_in_config_maps(&self) -> Vec<Part<'_>> {
-        let mut parts = self.agent_parts();
-        if self.carrier == Carrier::ConfigMaps {
-            parts.extend(self.file_parts());
-        }
-        parts
+        self.in_config_maps.parts(&self.name)
     }
 
     pub(crate) fn parts_in_secrets(&self) -> Vec<Part<'_>> {
-        match self.carrier {
-            Carrier::Secrets => self.file_parts(),
-            Carrier::ConfigMaps => Vec::new(),
+        match &self.in_secrets {
+            Some(files) => files.parts(&format!("{}-files", self.name)),
+            None => Vec::new(),
         }
     }
 }
@@ -126,6 +119,17 @@ impl Archive {
         let compressed = builder.into_inner().and_then(GzEncoder::finish);
         let content = compressed.map_err(on_file("the package"))?;
         Ok(Self { sha256: sha256_in_hex(&content), content })
+    }
+
+    fn copy_into(&self, builder: &mut tar::Builder<impl Write>) -> io::Result<()> {
+        let mut archive = tar::Archive::new(GzDecoder::new(self.content.as_slice()));
+        for entry in archive.entries()? {
+            let entry = entry?;
+            let mut header = entry.header().clone();
+            let path = entry.path()?.into_owned();
+            builder.append_data(&mut header, path, entry)?;
+        }
+        Ok(())
     }
 
     fn parts(&self, prefix: &str) -> Vec<Part<'_>> {

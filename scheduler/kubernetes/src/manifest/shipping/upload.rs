@@ -1,16 +1,13 @@
-//! Uploads the [`Package`] in parts, because an object holds at most 1 MiB. Its ConfigMaps are deleted at the end of the
-//! run. Its Secrets last as long as the Job, because a pipeline may not delete Secrets.
+//! Creates the ConfigMaps with the parts of a [`Package`], and deletes them at the end of the run.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, ObjectMeta, PostParams};
 use kube::core::response::reason;
 use kube::{Api, Client};
-use model::Error;
-use program::units::counted;
 use protocol::store::kubernetes::metadata_from_job;
 use protocol::store::retry::retry_while_busy;
 use tokio::time::timeout;
@@ -18,7 +15,6 @@ use tokio::time::timeout;
 use super::package::Part;
 use crate::manifest::Package;
 use crate::manifest::apply::create_objects::DELETE_TIMEOUT;
-use crate::manifest::apply::owned_secret::{create_secret, cure, owned_secret, refusal_in};
 
 impl Package {
     /// Creates the ConfigMaps.
@@ -46,38 +42,11 @@ impl Package {
         Ok(())
     }
 
-    /// Creates the Secrets. `job`: their owner, as the API server has it.
-    pub async fn create_secrets(&self, client: &Client, job: &Job) -> Result<(), Error> {
-        let parts = self.parts_in_secrets();
-        for part in &parts {
-            let secret = part.to_secret(job);
-            let Err(error) = create_secret(client, &secret, &PostParams::default()).await else {
-                continue;
-            };
-            let Some(refusal) = refusal_in(&error) else {
-                return Err(error.into());
-            };
-            return Err(Error::Refused(format!(
-                "the script's files need {}, beside any for the values of -e, but the cluster refuses: {refusal}. {}",
-                counted(parts.len(), "Secret"),
-                cure(refusal, client.default_namespace())
-            )));
-        }
-        Ok(())
-    }
-
     /// Deletes the ConfigMaps. Otherwise they would stay as long as the Job, which the user may keep for its logs.
     pub async fn delete(&self, client: &Client) {
         let parts = self.parts_in_config_maps();
         let names: Vec<_> = parts.into_iter().map(|part| part.name).collect();
         delete_config_maps(client, &names).await;
-    }
-}
-
-impl Part<'_> {
-    pub fn to_secret(&self, job: &Job) -> Secret {
-        let data = BTreeMap::from([(self.name.clone(), self.content.to_owned())]);
-        owned_secret(&self.name, data, job)
     }
 }
 
