@@ -19,6 +19,7 @@ mod every_value;
 mod executors;
 mod find_limit;
 mod first_commands;
+mod five_builds;
 mod forged_reports;
 mod gate_baseline;
 mod gates;

@@ -123,8 +123,8 @@ fn the_page_of_options_has_what_help_says() {
 /// All pages for users and for those who change the project.
 fn pages() -> Vec<PathBuf> {
     let mut pages = Vec::new();
-    for directory in [project(), project().join("docs")] {
-        for file in fs::read_dir(directory).unwrap() {
+    for directory in ["", "docs", "scheduler", "scheduler/compare"] {
+        for file in fs::read_dir(project().join(directory)).unwrap() {
             let path = file.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "md") {
                 pages.push(path);
