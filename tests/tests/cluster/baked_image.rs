@@ -190,10 +190,10 @@ fn without_warm_up(job: &str) -> String {
 #[test]
 fn each_build_of_the_pages_pipeline_sends_each_row_once() {
     let reader = Reader::new("baked");
-    let without_start_only = reader.page.replace(" --start-only", "");
+    let with_start_only = reader.page.replace(" --wait ", " --wait --start-only ");
     for (runners, page, iterations) in [
-        (6, &reader.page, "/tminus/totals/iterations"),
-        (2, &without_start_only, "/metrics/iterations/count"),
+        (6, &with_start_only, "/tminus/totals/iterations"),
+        (2, &reader.page, "/metrics/iterations/count"),
     ] {
         reader.target.forget();
         reader.save(&reader.job(runners, ""));
