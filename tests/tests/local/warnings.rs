@@ -68,7 +68,7 @@ fn a_threshold_without_samples_has_a_tick_only_if_zero_is_a_measurement(mode: Mo
     assert!(verdict.starts_with("! passed") && verdict.contains("no samples"), "{output}");
 }
 
-/// Without `--wait`, the scheduler ends when the load begins. It did so with 0 in 0.3.0, whatever was wanted of the result.
+/// Without `--wait`, the scheduler ends when the load begins, so it can neither judge nor save the result.
 #[test]
 fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
     let run = Run::default();
