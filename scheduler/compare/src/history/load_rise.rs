@@ -10,6 +10,9 @@ use super::time_thresholds::time_thresholds;
 use super::{PastRun, Peak};
 use crate::margin::MIN_TIME_DISTANCE;
 
+/// The rest of a total may be the requests of `setup()`.
+const SHARE_OF_ALL_PARTS: f64 = 0.9;
+
 pub struct LoadRise<'a> {
     pub from: Peak,
     pub to: Peak,
@@ -94,13 +97,8 @@ fn times_of_tests(run: &RunRecord) -> BTreeSet<(&str, &str)> {
         .filter(|threshold| threshold.sees_queue())
         .map(|threshold| (threshold.metric, threshold.statistic))
         .collect();
-    // A total is not one more test beside its parts.
-    let totals: BTreeSet<_> = times
-        .iter()
-        .filter(|(metric, _statistic)| metric.contains('{'))
-        .map(|&(metric, _statistic)| without_tags(metric))
-        .collect();
-    times.retain(|(metric, _statistic)| !totals.contains(metric));
+    let metrics: BTreeSet<_> = times.iter().map(|&(metric, _statistic)| metric).collect();
+    times.retain(|(metric, _statistic)| !is_covered_by_parts(metric, &metrics, run));
     if times.is_empty() {
         let main = Protocol::ALL
             .iter()
@@ -113,4 +111,15 @@ fn times_of_tests(run: &RunRecord) -> BTreeSet<(&str, &str)> {
         .into_iter()
         .flat_map(|(metric, statistic)| [(metric, statistic), (metric, "med")])
         .collect()
+}
+
+/// Such a total is not one more test. Any other has requests that no part shows.
+fn is_covered_by_parts(total: &str, metrics: &BTreeSet<&str>, run: &RunRecord) -> bool {
+    let samples = |metric: &str| run.metrics.samples(metric).unwrap_or(0.0);
+    let parts: Vec<_> = metrics
+        .iter()
+        .filter(|metric| **metric != total && without_tags(metric) == total)
+        .map(|part| samples(part))
+        .collect();
+    !parts.is_empty() && parts.iter().sum::<f64>() >= SHARE_OF_ALL_PARTS * samples(total)
 }

@@ -292,7 +292,8 @@ mod tests {
             } else {
                 format!("{{scenario:{name}}}")
             };
-            metrics[format!("http_req_duration{tags}")] = json!({"count": 300, "med": median, "p(95)": p95, "thresholds": {"p(95)>=0": false}});
+            let count = if name.is_empty() { 600 } else { 300 };
+            metrics[format!("http_req_duration{tags}")] = json!({"count": count, "med": median, "p(95)": p95, "thresholds": {"p(95)>=0": false}});
         }
         let fields = json!({
             "subject": "shop.js", "stage": "main", "startAt": format!("2026-12-01T02:{}:00Z", rate / 2), "exitCode": 0,
@@ -331,6 +332,11 @@ mod tests {
             (
                 vec![("pay", 280.0, 350.0), ("browse", 40.0, 60.0)],
                 "pay's median rose from 200ms to 280ms, and the other by at most 20%".to_owned(),
+            ),
+            (
+                vec![("browse", 40.0, 45.0), ("", 900.0, 3100.0)],
+                "p(95) of http_req_duration rose from 100ms to 3.1s, and the other did not"
+                    .to_owned(),
             ),
             (vec![], "p(95) of http_req_duration rose from 100ms to 120ms".to_owned()),
         ] {
