@@ -7,6 +7,7 @@ use super::compared_runs::{ComparedRuns, are_unlike};
 use crate::same_plan::other_preallocated_vus;
 use crate::values::failure_values::hung_iterations;
 
+/// The weightier ones come first, because a last line may not have room for all.
 pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     let now = runs.now;
     let latest = runs.latest();
@@ -33,6 +34,9 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     if hung(latest) == 0 && hung(now) > 0 {
         all.push(Reservation::Hung(hung(now)));
     }
+    if may_hide_failures(now) {
+        all.push(Reservation::UnseenFailures);
+    }
     for resource in RunnerResource::ALL {
         let starved = side(&|run| resource.was_lacked_in(run));
         all.extend(starved.map(|side| Reservation::Starved { resource, side }));
@@ -44,9 +48,6 @@ pub fn reservations(runs: &ComparedRuns) -> Vec<Reservation> {
     }
     if let Some([before, now]) = other_preallocated_vus(latest, now) {
         all.push(Reservation::OtherVus { before, now });
-    }
-    if may_hide_failures(now) {
-        all.push(Reservation::UnseenFailures);
     }
     all
 }

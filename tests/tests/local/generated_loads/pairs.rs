@@ -51,10 +51,9 @@ pub fn twin_of(plan: &LoadPlan) -> Option<LoadPlan> {
 pub fn check_pair(first: &Execution, second: &Execution) {
     assert_eq!(first.code, second.code);
     // What has room in a full line depends on the names, and on whether the result is old.
-    if ![first, second]
-        .iter()
-        .any(|run| run.verdict().contains("more finding"))
-    {
+    let is_full =
+        |run: &Execution| run.verdict().contains("more finding") || run.verdict().contains('…');
+    if !is_full(first) && !is_full(second) {
         assert_eq!(statements(first), statements(second));
     }
     assert_eq!(counts(first), counts(second));
@@ -74,7 +73,12 @@ fn statements(run: &Execution) -> Vec<String> {
     for separator in [", but ", ", and ", "; "] {
         verdict = verdict.replace(separator, "\n");
     }
-    let mut statements: Vec<_> = verdict.lines().map(str::to_owned).collect();
+    // A long line leaves out how many thresholds hold. `counts` has their verdicts.
+    let is_tally = |line: &str| line.starts_with("passed: ") && line.contains(" threshold");
+    let mut statements: Vec<_> = verdict
+        .lines()
+        .map(|line| if is_tally(line) { "passed" } else { line }.to_owned())
+        .collect();
     statements.retain(|statement| !statement.starts_with("this is an old result"));
     // Timing decides the seconds of a gap that hanging requests leave. `stalls.rs` holds such a stall against the target.
     let hanging = run

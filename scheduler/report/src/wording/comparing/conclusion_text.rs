@@ -94,8 +94,7 @@ fn reservation_text(reservation: &Reservation) -> String {
             number_text(*now)
         ),
         Reservation::UnseenFailures => {
-            "--start-only cannot see failures of gRPC or WebSockets, which would look the same"
-                .to_owned()
+            "--start-only cannot see failures of gRPC or WebSockets".to_owned()
         }
     }
 }
