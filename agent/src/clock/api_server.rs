@@ -98,7 +98,7 @@ impl<H: Host> Source for Client<H> {
         });
     }
 
-    /// See [`CommonTime::run_time`].
+    /// See [`run_time`](super::common_time::CommonTime::run_time).
     fn measurement(&self) -> Result<Measurement, ClockError> {
         let run_time = self.state.borrow().time.run_time();
         run_time.ok_or(ClockError::NotReadYet)
