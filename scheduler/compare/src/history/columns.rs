@@ -291,7 +291,7 @@ impl Column {
         }
     }
 
-    /// Whether it is one of the [`FurtherValues`].
+    /// Whether it is one of the `FurtherValues`.
     pub fn is_added(&self) -> bool {
         self.kind >= ColumnKind::FailedGate
     }
