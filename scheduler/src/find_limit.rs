@@ -35,7 +35,7 @@ use trial::{TrialRun, failure_of_run};
 const MAX_RECOVERY_RUNS: u32 = 5;
 
 pub struct SearchOptions {
-    /// What its result is going to be called, as far as the options tell.
+    /// The name of its result, as derived from the options.
     pub subject: String,
     /// The search continues until the highest passing load and the lowest failing one are this close: 0.05 for 5%.
     pub precision: f64,

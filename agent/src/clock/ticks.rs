@@ -69,7 +69,7 @@ pub struct Tick {
 }
 
 /// The next whole second of this machine's own clock, with one request on each side. Most nodes have the server's time,
-/// and these two prove it. An earlier request stands in for the first, if that is held up until after the tick.
+/// and these two prove it. A third request goes out earlier, in case the first is delayed past the tick.
 pub fn own_tick((raw, machine_time): BothClocks, round_trip: TimeDelta) -> Tick {
     let lead = round_trip + OWN_CLOCK_MARGIN;
     let date = (machine_time + lead + USUAL_HOLD_UP).trunc_subsecs(0) + SECOND;

@@ -17,7 +17,7 @@ use crate::files::result_files::write_files;
 
 /// Gives a call of `tminus` its unfinished record, which its last result or its error replaces.
 ///
-/// `subject`: what its results are going to be called, as far as the options tell.
+/// `subject`: the name of its results, as derived from the options.
 pub fn begin_build(subject: &str, options: &mut ResultOptions) {
     options.unfinished_record = Some(BuildRecord::new_file_name(Utc::now()));
     record_beginning(subject, options);

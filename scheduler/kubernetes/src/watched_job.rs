@@ -134,7 +134,7 @@ impl WatchedJob {
         let jobs_of_name = watch_config().fields(&format!("metadata.name={}", job.name_any()));
         let pods_of_job = watch_config().labels(&job_objects::pod_selector(&job));
         let (sender, pod_versions) = unbounded_channel();
-        // This fails only if nobody needs the pods any longer.
+        // This fails only if the receiver has been dropped.
         let keep_version = move |pod| drop(sender.send(pod));
         let mut cluster = Self {
             messages: Messages::new(store(&client, &job)),

@@ -83,7 +83,7 @@ pub struct ResultOptions {
     /// Where a test of a command asks `tminus local` for its earlier runs in `--history`.
     #[arg(skip)]
     pub history_socket: Option<PathBuf>,
-    /// The name of the file in `--history` that stands for this build until it ends.
+    /// The name of the file in `--history` that records this build until it ends.
     #[arg(skip)]
     pub unfinished_record: Option<String>,
     /// The path of k6's `--summary-export`, if `tminus` writes that file in place of the pods.

@@ -416,7 +416,7 @@ fn the_load_after_the_last_step_shows_whether_the_target_has_recovered() {
         ("OOOOO ffffffoo", Same, ""),
         ("fffff fff-o-o-", Same, ""),
         ("OOOOO tttttttt", Same, ""),
-        // Nothing asks the target any more.
+        // The target gets no further requests.
         ("OOOff --------", Same, ""),
     ] {
         check(&run("OOOOO oooooooo"), &run(now), change, fact);

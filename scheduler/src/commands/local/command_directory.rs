@@ -57,7 +57,7 @@ pub struct Invocation {
     pub results_directory: OsString,
     /// What the command's result is called.
     pub name: String,
-    /// The name of the file in `--history` that stands for the command until it ends.
+    /// The name of the file in `--history` that records the command until it ends.
     pub unfinished_record: Option<String>,
     pub baselines: Option<ReplacedBaselines>,
 }

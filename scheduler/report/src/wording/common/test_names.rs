@@ -11,7 +11,7 @@ use crate::wording::common::request_names::public_metric;
 /// The names of the metrics in one result, or on one page. None of them has a secret.
 #[derive(Default)]
 pub struct TestNames {
-    /// Names that would stand for several metrics.
+    /// Names that several metrics would share.
     ambiguous: BTreeSet<String>,
     /// The metrics that may have a short name, as k6 writes them.
     tagged_times: BTreeSet<String>,
