@@ -2,7 +2,8 @@
 
 mod script_files;
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use tempfile::NamedTempFile;
@@ -140,6 +141,29 @@ fn typed_values_reach_the_script_unchanged_through_the_secret(mode: Mode) {
         );
         assert_no_object_is_marked(&job);
     }
+}
+
+#[test]
+fn a_passed_output_has_a_file_for_each_pod() {
+    let job = Job::new("passed-output", 1);
+    // Only a namespace without a Pod Security level allows a volume of the node.
+    kubectl(&["label", "namespace", &job.name, "pod-security.kubernetes.io/enforce-"]);
+    let samples = tempfile::tempdir().unwrap();
+    fs::set_permissions(&samples, Permissions::from_mode(0o777)).unwrap();
+    let pod = format!(
+        "spec: {{volumes: [{{name: samples, hostPath: {{path: {}}}}}], \
+         containers: [{{name: k6, volumeMounts: [{{name: samples, mountPath: /samples}}]}}]}}",
+        samples.path().display()
+    );
+    let mut command = run(&job, "load.js");
+    command
+        .args(["--runners", "2", "--pod", &pod, "-e", "DURATION=1s", "-e", "K6_OUT"])
+        .env("K6_OUT", "json=/samples/$(HOSTNAME).json");
+    Process::start(&mut command).ends_with(0);
+    for pod in job.pods() {
+        assert!(samples.path().join(format!("{pod}.json")).exists(), "{pod}");
+    }
+    assert_eq!(fs::read_dir(&samples).unwrap().count(), 2);
 }
 
 #[test]

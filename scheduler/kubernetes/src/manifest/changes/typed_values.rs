@@ -15,7 +15,7 @@ use program::k6_command::ADDED_FLAGS;
 use program::secret_names::{is_name_of_secret, may_be_name_of_secret};
 use serde_json::{Value, json};
 
-use super::variables::{POD_NAME, env_flags, escape};
+use super::variables::{POD_NAME, PREFIX_OF_OPTIONS, env_flags, escape};
 use crate::JobOptions;
 use crate::manifest::lists::{insert, items_mut};
 
@@ -125,6 +125,9 @@ pub fn hide_typed_values(
         if variable["name"] == ADDED_FLAGS && has_typed_value(text, typed_values) {
             // A value with a `"` cannot be filled into JSON, so the Secret gets the whole list.
             variable["value"] = json!(hide(text, data, &mut keys));
+        } else if let Some(option) = passed_option_with_pod_name(variable, secret, data) {
+            let value = hide(&escape(&option), data, &mut keys);
+            *variable = json!({"name": variable["name"], "value": value});
         }
     }
     if !keys.is_empty() {
@@ -138,6 +141,19 @@ pub fn hide_typed_values(
 
 pub fn variable_from_secret(name: &str, secret: &str, key: &str) -> Value {
     json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}})
+}
+
+/// The value of a variable such as `K6_OUT` that the container takes from the Secret, if it has [`POD_NAME`].
+fn passed_option_with_pod_name(
+    variable: &Value,
+    secret: &str,
+    data: &SecretData,
+) -> Option<String> {
+    let name = variable["name"].as_str()?;
+    let value = String::from_utf8_lossy(data.get(name)?);
+    let is_passed = *variable == variable_from_secret(name, secret, name);
+    let is_option = name.starts_with(PREFIX_OF_OPTIONS);
+    (is_passed && is_option && value.contains(POD_NAME)).then(|| value.into_owned())
 }
 
 /// Splits `--env=A=1` into `--env=A=` and `1`, and likewise `-eA=1` and `A=1`. `None` if the user has not typed `A=1`.
@@ -251,6 +267,26 @@ mod tests {
             assert_eq!(container["args"], json!([expected]));
             assert_eq!(in_secret, texts, "{word}");
         }
+    }
+
+    #[test]
+    fn only_an_option_of_k6_gets_the_pods_name_in_a_passed_value() {
+        let value = "json=$(HOSTNAME).json";
+        let mut data: SecretData = ["K6_OUT", "PASSWORD"]
+            .map(|name| (name.to_owned(), value.into()))
+            .into();
+        let passed = |name| variable_from_secret(name, "s", name);
+        let mut container = json!({"env": [passed("K6_OUT"), passed("PASSWORD")]});
+        hide_typed_values(&mut container, &[], "s", &mut data);
+
+        let out =
+            json!({"name": "K6_OUT", "value": "$(TMINUS_VALUE_2)$(HOSTNAME)$(TMINUS_VALUE_3)"});
+        assert_eq!(
+            container["env"],
+            json!([passed("TMINUS_VALUE_2"), passed("TMINUS_VALUE_3"), out, passed("PASSWORD")])
+        );
+        assert_eq!(data["TMINUS_VALUE_2"], b"json=");
+        assert_eq!(data["TMINUS_VALUE_3"], b".json");
     }
 
     #[test]

@@ -18,7 +18,7 @@ use crate::manifest::lists::{append, items};
 use crate::manifest::{Manifest, pod_spec, pod_spec_mut};
 
 /// k6 reads its options from variables that begin with this.
-const PREFIX_OF_OPTIONS: &str = "K6_";
+pub const PREFIX_OF_OPTIONS: &str = "K6_";
 /// These are often set for a whole machine or pipeline, and do not change the test.
 const HARMLESS_OPTIONS: [&str; 2] = ["K6_NO_COLOR", "K6_VERSION"];
 /// These set the load or an output, unless k6 gets one of the flags beside them.
