@@ -137,6 +137,7 @@ fn a_threshold_that_the_command_ignores_leaves_the_gate_on(mode: Mode) {
     build(usual, "true", 0);
     let failed = build(slower, "true", 99);
     assert!(last_line(&failed).contains("of wait is worse than before"), "{failed}");
+    assert!(last_line(&failed).contains("the command exited with 0, but test 1"), "{failed}");
 
     // A build that fails accepts nothing.
     build(&format!("{slower} --accept"), "false", 1);

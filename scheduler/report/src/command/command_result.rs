@@ -97,9 +97,8 @@ impl CommandResult {
             log.push(Printed::Lines(stream, text::table_section(&table, stream.window())));
             log.push(Printed::Lines(stream, vec![Line::default()]));
         }
-        if self.is_told_by_only_test() {
+        if let Some(test) = self.test_with_last_word() {
             // Its own result, which is above, has all that may have no room here.
-            let test = &self.tests[0];
             let line = test.whole_verdict.fitted_after(&test.heading());
             log.push(Printed::verdict(stream, test.judged.verdict, &line.with_label));
             return log;
@@ -123,6 +122,16 @@ impl CommandResult {
         let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
         let may_lack_tests = self.is_unfinished() || self.missing_tests_text().is_some();
         has_same_code && test.json.is_some() && !has_refusal && !may_lack_tests
+    }
+
+    /// The only test, if its last line is the command's too. If the command ignored its failure, that line may name
+    /// only thresholds, although a gate has failed the command.
+    fn test_with_last_word(&self) -> Option<&TestOfCommand> {
+        let mut findings = self.findings.iter();
+        let is_ignored = findings.any(|it| matches!(it, CommandFinding::IgnoredGate { .. }));
+        self.tests
+            .first()
+            .filter(|_| self.is_told_by_only_test() && !is_ignored)
     }
 
     /// Such as `2 of 3 tests ran`.
@@ -340,9 +349,9 @@ impl Deliverable for CommandResult {
     }
 
     fn last_line(&self) -> String {
-        match &self.tests[..] {
-            [only] if self.is_told_by_only_test() => only.sentence.clone(),
-            _ => self.sentence(),
+        match self.test_with_last_word() {
+            Some(test) => test.sentence.clone(),
+            None => self.sentence(),
         }
     }
 
