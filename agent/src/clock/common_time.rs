@@ -8,6 +8,8 @@ use super::ticks::{Sample, confirmed_width, narrowest_width};
 
 /// Samples that miss a range by less are from another server of the same name, whose clock is nearly the same.
 const MAX_NARROW_MISS: TimeDelta = TimeDelta::milliseconds(40);
+/// Between two renewals, a range grows so much that a server this far from the first one may not miss it.
+const MAX_UNNOTICED_DISTANCE: TimeDelta = TimeDelta::milliseconds(75);
 
 #[derive(Debug, Default)]
 pub struct CommonTime {
@@ -15,6 +17,8 @@ pub struct CommonTime {
     server_time: Option<Measurement>,
     /// The node's offset as it was right after the latest samples.
     measured_offset: Option<NodeOffset>,
+    /// The narrowest of those offsets that has confirmed the node's own clock.
+    confirmed_offset: Option<NodeOffset>,
     /// The shortest one of the latest samples. It follows the server's load, so that a busy one gets few requests.
     round_trip: TimeDelta,
     /// Whether samples have missed `server_time` narrowly, before the start plan.
@@ -66,6 +70,10 @@ impl CommonTime {
         self.measured_offset = Some(node_offset(&combined, now));
         self.server_time = Some(combined);
         self.round_trip = round_trip;
+        if self.confirms_own_clock(now) {
+            let offsets = [self.confirmed_offset, self.measured_offset].into_iter();
+            self.confirmed_offset = offsets.flatten().min_by_key(|offset| offset.width());
+        }
         self.update_run_time(now);
     }
 
@@ -119,10 +127,9 @@ impl CommonTime {
             Some(NodeClock::Contradictory)
         } else {
             let mut offset = self.vote(now)?;
-            if self.confirms_own_clock(now) {
+            if self.confirms_own_clock(now) || self.may_be_from_other_server(offset) {
                 // Other nodes are corrected to the middle, which a request that was held up must not move.
-                let margin = offset.at_most.max(-offset.at_least);
-                offset = NodeOffset { at_least: -margin, at_most: margin };
+                offset = around_zero(offset);
             }
             Some(NodeClock::Offset(offset))
         }
@@ -135,6 +142,16 @@ impl CommonTime {
         // Drift alone cannot move the range away from the measured one.
         let was_node_set = measured.at_least < grown.at_least || grown.at_most < measured.at_most;
         Some(if was_node_set { grown } else { measured })
+    }
+
+    /// Whether this offset is just beside the one that has confirmed the node's clock. A confirmed runner checks no other
+    /// connection, and a range that has grown during a wait takes in the samples of another server without a miss.
+    fn may_be_from_other_server(&self, offset: NodeOffset) -> bool {
+        let is_near = offset.middle().abs() < MAX_UNNOTICED_DISTANCE;
+        let is_outside = |confirmed: NodeOffset| {
+            !(confirmed.at_least..=confirmed.at_most).contains(&offset.middle())
+        };
+        is_near && self.confirmed_offset.is_some_and(is_outside)
     }
 
     pub fn are_servers_apart(&self) -> bool {
@@ -185,7 +202,13 @@ impl CommonTime {
 
     fn update_run_time(&mut self, now: BothClocks) {
         if let (Some(server_time), Some(common_offset)) = (&self.server_time, self.common_offset) {
-            self.run_time = Some(run_time(server_time, common_offset, self.round_trip, now));
+            let mut offset = node_offset(server_time, now);
+            if self.may_be_from_other_server(offset) {
+                offset = around_zero(offset);
+            }
+            let keeps_clock = offset.correction_to(common_offset).is_zero();
+            self.run_time =
+                Some(run_time(server_time, common_offset, self.round_trip, keeps_clock, now));
         }
     }
 }
@@ -219,6 +242,12 @@ fn node_offset(server_time: &Measurement, (raw, machine_time): BothClocks) -> No
     NodeOffset { at_least: machine - *server.end(), at_most: machine - *server.start() }
 }
 
+/// The narrowest range that includes this one, and has zero as its middle.
+fn around_zero(offset: NodeOffset) -> NodeOffset {
+    let margin = offset.at_most.max(-offset.at_least);
+    NodeOffset { at_least: -margin, at_most: margin }
+}
+
 /// The run's time is the server's, plus the middle of the common offset. All runners count their errors from it.
 ///
 /// The error includes a `round_trip`, because no check can tell servers of one name apart whose clocks differ by less.
@@ -226,14 +255,12 @@ fn run_time(
     server_time: &Measurement,
     common_offset: NodeOffset,
     round_trip: TimeDelta,
-    now: BothClocks,
+    keeps_clock: bool,
+    (raw, machine_time): BothClocks,
 ) -> Measurement {
-    let (raw, machine_time) = now;
     let server = server_time.zero_time_at(raw);
     let mut earliest = *server.start() + common_offset.middle() - round_trip;
     let mut latest = *server.end() + common_offset.middle() + round_trip;
-    let correction = node_offset(server_time, now).correction_to(common_offset);
-    let keeps_clock = correction.is_zero();
     if keeps_clock {
         // A runner uses its machine's clock only while that is within the range.
         earliest = earliest.min(machine_time - raw);

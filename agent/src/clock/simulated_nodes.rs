@@ -444,6 +444,27 @@ async fn a_miss_at_the_edge_of_a_wide_range_moves_no_right_clock() {
     }
 }
 
+/// If all runners first reach the server that confirms their clocks, none of them checks another connection.
+#[tokio::test(start_paused = true)]
+async fn another_server_of_the_name_moves_no_confirmed_clock_after_a_wait() {
+    let right = Cluster { runners: 3, nodes: RIGHT_NODES, wait: 130.0, ..NEAR };
+    for cluster in [
+        Cluster { servers: &[(NAME, 0.0), (NAME, 0.02)], ..right.clone() },
+        Cluster { servers: &[(NAME, 0.0), (NAME, 0.06)], ..right.clone() },
+        Cluster {
+            servers: &[(NAME, 0.0), (NAME, 0.02)],
+            way_there: 0.004..0.006,
+            way_back: 0.004..0.006,
+            ..right.clone()
+        },
+    ] {
+        for start in starts(&cluster, SEEDS).await {
+            start.assert_bounds_hold();
+            assert!(!start.is_any_corrected(), "{}", start.case);
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn the_runners_stay_together_if_the_server_is_away_or_is_set_after_the_plan() {
     for cluster in [
