@@ -27,6 +27,8 @@ pub struct State {
     /// When this runner may next ask: for its turn, or after the server was away.
     pub turn: Option<Instant>,
     pub is_latecomer: bool,
+    /// Whether this runner had a sample when it became ready. A later one may not reach the scheduler before the plan.
+    pub has_voted: bool,
     /// Why this runner has given up, or has not even begun.
     pub uncompared: Option<Uncompared>,
     /// [`CommonTime::corrected_offset`] at the last measurement before the start.

@@ -82,6 +82,8 @@ impl<H: Host> Source for Client<H> {
             // A latecomer goes on with a rough time, which then improves.
             () = self.wait_until(|state| state.is_latecomer && state.has_first_answer()) => {}
         }
+        self.state
+            .send_modify(|state| state.has_voted = state.time.server_time().is_some());
         self.warn_of_failure();
         Ok(())
     }
@@ -326,9 +328,13 @@ impl<H: Host> Client<H> {
             Some(offset) => state.time.adopt(offset, now),
             None => {
                 // The scheduler drops the offsets that it has got only if they are not from one clock.
-                let has_voted = state.time.server_time().is_some() && !state.is_latecomer;
-                let of_others = has_voted.then_some(Uncompared::Contradictory);
-                *state = State::stopped(state.why_uncompared().or(of_others));
+                let why = if state.has_voted {
+                    Uncompared::Contradictory
+                } else {
+                    Uncompared::NoAnswer
+                };
+                let has_measured = state.time.server_time().is_some() && !state.is_latecomer;
+                *state = State::stopped(state.why_uncompared().or(has_measured.then_some(why)));
             }
         });
     }

@@ -586,6 +586,25 @@ async fn right_clocks_do_not_wait_long_for_a_server_that_gives_no_sample() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_first_sample_that_comes_too_late_for_the_plan_is_no_contradiction() {
+    let world = World::new(Cluster { delay_before_plan: 1.5, ..NEAR }, 0);
+    let node = Node::new(&world, 0.0);
+    let client = Client::new(&node, named_server(2));
+    let getting_plan = async {
+        client.wait_until_ready(|_reason| {}).await.unwrap();
+        world.has_plan.set(true);
+        sleep(Duration::from_secs(10)).await;
+        assert!(client.findings().node_clock.is_some());
+        client.adopt(None);
+    };
+    tokio::select! {
+        () = getting_plan => {}
+        never = client.keep_measuring() => match never {},
+    }
+    assert_eq!(client.findings().uncompared, Some(Uncompared::NoAnswer));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_narrow_miss_is_a_contradiction_for_a_scheduler_that_would_not_allow_for_it() {
     for allows_distance in [false, true] {
         let world = World::new(Cluster { servers: &[(NAME, 0.0), (NAME, 0.03)], ..NEAR }, 0);
