@@ -126,6 +126,18 @@ pub fn is_beyond_sampling(now: &Value, earlier: &[&Value]) -> bool {
     step.abs() > ERRORS_OF_GAIN * (variance * (1.0 + 1.0 / earlier.len() as f64)).sqrt()
 }
 
+/// With few samples, chance can put a p(95) anywhere between the p(90) and the p(99). So it jumps if a few more samples
+/// happen to be slow, such as cache misses. Then several earlier runs have such samples too, and the p(90) does not jump.
+pub fn is_tail_within_sampling(now: &Value, earlier: &[&Value]) -> bool {
+    let slowest = earlier
+        .iter()
+        .filter_map(|old| old.percentiles.p99.or(old.percentiles.max));
+    let has_p90_jumped = middle(earlier, |old| old.percentiles.p90)
+        .zip(now.percentiles.p90)
+        .is_some_and(|(old, new)| new >= Margin::JUMP.factor * old);
+    slowest.filter(|time| *time >= now.number).count() > 1 && !has_p90_jumped
+}
+
 /// By the median distance between two runs, because one bad night must not hide the next ten.
 fn variance_between(runs: &[&Value]) -> f64 {
     let logs: Vec<_> = runs.iter().map(|run| log(run.number)).collect();

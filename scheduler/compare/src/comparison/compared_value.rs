@@ -3,7 +3,9 @@
 use record::Meaning;
 use results::{ENOUGH_RUNS, EarlierValues, GateExcuse, Quantity, Topic, median};
 
-use super::chance::{has_jumped, have_others_followed, is_beyond_sampling, times_chance};
+use super::chance::{
+    has_jumped, have_others_followed, is_beyond_sampling, is_tail_within_sampling, times_chance,
+};
 use crate::margin::{
     MIN_FACTOR, MIN_TIME_DISTANCE, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, is_chance,
 };
@@ -61,7 +63,7 @@ impl ComparedValue {
             smallest.margin
         };
         let has_few_samples = margin.is_none();
-        let has_tail_jumped = has_few_samples && has_tail_jumped(now, &before);
+        let has_tail_jumped = has_few_samples && has_tail_jumped(now, earlier, &before);
         margin = margin.or_else(|| margin_in_small_test(now, earlier));
         if let Some(margin) = &mut margin {
             margin.distance = margin.distance.max(min_distance(smallest));
@@ -230,7 +232,7 @@ fn margin_in_small_test(value: &Value, earlier: &[&Value]) -> Option<Margin> {
 }
 
 /// One cold run must not hide a large loss from the next ten. If several were as slow, the tail varies that much.
-fn has_tail_jumped(value: &Value, before: &EarlierValues) -> bool {
+fn has_tail_jumped(value: &Value, earlier: &[&Value], before: &EarlierValues) -> bool {
     let time = without_slowest(value);
     let is_as_slow = |old: &&f64| **old > time || !Margin::SMALL_TAIL.separates(time, **old);
     is_main_percentile(value)
@@ -239,6 +241,7 @@ fn has_tail_jumped(value: &Value, before: &EarlierValues) -> bool {
         && time > before.median
         && before.is_beyond_noise(time)
         && Margin::JUMP.separates(time, before.median)
+        && !is_tail_within_sampling(value, earlier)
 }
 
 fn is_main_percentile(value: &Value) -> bool {

@@ -493,6 +493,27 @@ fn one_cold_run_does_not_blind_the_gate_of_a_small_test() {
 }
 
 #[test]
+fn a_few_more_cache_misses_do_not_fail_the_gate_of_a_small_test() {
+    // k6's own export has no p(99).
+    for highest in ["p(99)", "max"] {
+        let run = |p90: f64, p95: f64, slowest: f64| {
+            let mut run = requests(100, 100.0, p95);
+            run["metrics"]["http_req_duration"]["p(90)"] = p90.into();
+            run["metrics"]["http_req_duration"][highest] = slowest.into();
+            run
+        };
+        for (usual_slowest, p90, verdict) in
+            [(1200.0, 105.0, AMBER), (1200.0, 900.0, RED), (300.0, 105.0, RED)]
+        {
+            let usual = || run(105.0, 110.0, usual_slowest);
+            let runs = [run(105.0, 900.0, 1200.0), usual(), usual()].map(chosen);
+            let finding = if verdict == RED { "Regression" } else { "UnclearLoss" };
+            check(run(p90, 1000.0, 1200.0), runs.to_vec().into(), Some(0.1), verdict, finding);
+        }
+    }
+}
+
+#[test]
 fn after_a_cold_run_the_slowest_of_a_few_samples_still_fails_nothing() {
     let run = |second_slowest: f64, slowest: f64| {
         let p95 = 0.45 * second_slowest + 0.55 * slowest;

@@ -11,6 +11,7 @@ use super::classify::classify;
 use super::classify::tests::difference;
 use super::compared_value::ComparedValue;
 use super::gate_rule::Gate;
+use crate::percentiles::Percentiles;
 use crate::values::{Role, TimeKind, Value};
 
 const HISTORIES: usize = 200;
@@ -29,10 +30,10 @@ struct Shares {
 /// - `judge`: holds a value against the earlier ones.
 /// - `measure`: draws a night's value, for a target that is worse than usual by a factor.
 /// - `regression`: such a factor.
-fn simulate(
-    judge: impl Fn(f64, &[f64]) -> Difference,
+fn simulate<T: Copy>(
+    judge: impl Fn(T, &[T]) -> Difference,
     regression: f64,
-    measure: impl Fn(&mut StdRng, f64) -> f64,
+    measure: impl Fn(&mut StdRng, f64) -> T,
 ) -> Shares {
     let random = &mut StdRng::seed_from_u64(1);
     let share_if = |is_so: bool| f64::from(is_so) / (HISTORIES * NIGHTS) as f64;
@@ -41,14 +42,15 @@ fn simulate(
         let mut passed: Vec<_> = (0..ENOUGH_RUNS).map(|_| measure(random, 1.0)).collect();
         for _ in 0..NIGHTS {
             let last_ten = &passed[passed.len().saturating_sub(10)..];
-            let unchanged = judge(measure(random, 1.0), last_ten);
+            let usual = measure(random, 1.0);
+            let unchanged = judge(usual, last_ten);
             let worse = judge(measure(random, regression), last_ten);
             shares.false_failures += share_if(unchanged.fails);
             shares.caught += share_if(worse.fails);
             shares.caught_or_amber += share_if(worse.fails || worse.is_within_noise);
             // A failed run never becomes a baseline, which must not tighten the gate night by night.
             if !unchanged.fails {
-                passed.push(unchanged.now);
+                passed.push(usual);
             }
         }
     }
@@ -59,14 +61,15 @@ fn of_large_test(quantity: Quantity) -> impl Fn(f64, &[f64]) -> Difference {
     move |now, before| difference(quantity, now, before, ALLOWED_CHANGE)
 }
 
-fn p95_of_small_test(now: f64, before: &[f64]) -> Difference {
-    let value = |number: &f64| Value {
+fn p95_of_small_test(now: Percentiles, before: &[Percentiles]) -> Difference {
+    let value = |times: &Percentiles| Value {
         role: Role::Time,
         time_kind: TimeKind::Main,
         is_watched: true,
         samples: REQUESTS_OF_SMALL_TEST as f64,
         margin: None,
-        ..Value::new("http_req_duration", "p(95)", Quantity::Time, *number)
+        percentiles: *times,
+        ..Value::new("http_req_duration", "p(95)", Quantity::Time, times.p95.unwrap())
     };
     let earlier: Vec<_> = before.iter().map(value).collect();
     let compared = ComparedValue::new(&value(&now), &earlier.iter().collect::<Vec<_>>(), None);
@@ -128,8 +131,10 @@ fn the_tail_of_a_small_test_seldom_fails_the_gate_by_chance() {
                 factor * usual * (0.5 * standard_normal(random)).exp()
             };
             let mut times: Vec<_> = (0..REQUESTS_OF_SMALL_TEST).map(&mut request).collect();
-            let rank = 95 * (REQUESTS_OF_SMALL_TEST - 1) / 100;
-            *times.select_nth_unstable_by(rank, f64::total_cmp).1
+            times.sort_by(f64::total_cmp);
+            let [p90, p95, p99] =
+                [90, 95, 99].map(|percent| Some(times[percent * (times.len() - 1) / 100]));
+            Percentiles { p90, p95, p99, ..Percentiles::default() }
         };
         let shares = simulate(p95_of_small_test, 3.0, measure);
         println!("a small test with {cache_misses} of cache misses, then threefold: {shares:.3?}");
