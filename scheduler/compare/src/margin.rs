@@ -71,19 +71,27 @@ impl Margin {
     }
 }
 
-/// Whether chance explains this `count` of failures, after the `earlier` counts among as many `attempts`. Chance
-/// explains the count if |√count − √expected| ≤ 1.5 · √(1 + 1/runs).
+/// Whether chance explains this `count` of failures, after the `earlier` counts among as many `attempts`.
 pub fn is_chance(count: f64, earlier: &[f64], attempts: f64) -> bool {
+    let are_many = |count: f64| are_several(count) && count.round() > LARGE_SHARE * attempts;
+    !has_only_one_side(count, earlier, are_many) && is_within_chance(count, earlier)
+}
+
+pub fn are_several(count: f64) -> bool {
+    count.round() >= SEVERAL_FAILURES
+}
+
+/// Whether one side has none, and the other side has enough, for each of the `earlier` counts.
+pub fn has_only_one_side(count: f64, earlier: &[f64], are_enough: impl Fn(f64) -> bool) -> bool {
+    earlier
+        .iter()
+        .all(|other| count.min(*other) == 0.0 && are_enough(count.max(*other)))
+}
+
+/// Whether |√count − √expected| ≤ 1.5 · √(1 + 1/runs).
+pub fn is_within_chance(count: f64, earlier: &[f64]) -> bool {
     // Rounding must not decide a tie, such as 3 failures after none in three runs.
     const ROUNDING: f64 = 1e-9;
-    let are_several =
-        |count: f64| count.round() >= SEVERAL_FAILURES && count.round() > LARGE_SHARE * attempts;
-    if earlier
-        .iter()
-        .all(|other| count.min(*other) == 0.0 && are_several(count.max(*other)))
-    {
-        return false;
-    }
     let runs = earlier.len() as f64;
     // The median of 0, 0 and 2 would expect no failure at all, but the mean alone would follow one bad run.
     let mean = earlier.iter().sum::<f64>() / runs;

@@ -7,7 +7,8 @@ use super::chance::{
     has_jumped, have_others_followed, is_beyond_sampling, is_tail_within_sampling, times_chance,
 };
 use crate::margin::{
-    MIN_FACTOR, MIN_TIME_DISTANCE, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, is_chance,
+    MIN_FACTOR, MIN_TIME_DISTANCE, MIN_TIME_STEP, Margin, SAMPLES_FOR_MEDIAN, are_several,
+    has_only_one_side, is_chance, is_within_chance,
 };
 use crate::percentiles::counted_or_assumed;
 use crate::values::{Role, TimeKind, Value};
@@ -190,28 +191,25 @@ impl ComparedValue {
     }
 }
 
-/// False unless it is a share of failures, or the hung iterations, which count as a share of their samples.
+/// False unless it is a share of failures, or the hung iterations.
 fn differs_by_chance(now: &Value, earlier: &[&Value], fewest_samples: f64) -> bool {
-    let is_of_hangs = now.name.topic == Topic::Hangs;
-    let Some(attempts_now) = now
-        .quantity
-        .attempts()
-        .or(is_of_hangs.then_some(now.samples))
-    else {
+    if now.name.topic == Topic::Hangs {
+        return hangs_differ_by_chance(now, earlier, fewest_samples);
+    }
+    let Some(attempts_now) = now.quantity.attempts() else {
         return false;
     };
     let attempts = attempts_now.min(fewest_samples);
-    let failures = |value: &Value| {
-        let share = if is_of_hangs {
-            value.number / value.samples
-        } else {
-            now.quantity.judged_part(value.number)
-        };
-        share * attempts
-    };
+    let failures = |value: &Value| now.quantity.judged_part(value.number) * attempts;
     let before: Vec<_> = earlier.iter().copied().map(failures).collect();
-    // Several hangs after none count, however small their share is.
-    is_chance(failures(now), &before, if is_of_hangs { 0.0 } else { attempts })
+    is_chance(failures(now), &before, attempts)
+}
+
+/// Hangs count as a share of their samples. But several after none count, however small their share is.
+fn hangs_differ_by_chance(now: &Value, earlier: &[&Value], fewest_samples: f64) -> bool {
+    let hangs = |value: &Value| value.number / value.samples * fewest_samples;
+    let before: Vec<_> = earlier.iter().copied().map(hangs).collect();
+    !has_only_one_side(hangs(now), &before, are_several) && is_within_chance(hangs(now), &before)
 }
 
 /// For a value with too few samples for its own margin. A small test has little else than its main percentile and its rate
