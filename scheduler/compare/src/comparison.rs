@@ -37,7 +37,7 @@ use results::{
     Comparison, ComparisonFinding, Difference, GateExcuse, GateObstacle, Quantity, main_latency,
 };
 
-use crate::ending::RunEnding;
+use crate::ending::{RunEnding, RunEndings};
 use crate::runs::baseline::{Baseline, Baselines, why_no_baseline};
 use crate::runs::lasting_gains::LastingGains;
 use crate::runs::usable_runs::usable_runs;
@@ -212,7 +212,7 @@ fn doubts(
     let has_gate = runs.allowed_change.is_some();
     let mut findings = Vec::new();
     if change != Some(OverallChange::Worse)
-        && let RunEnding::Down { from, .. } = RunEnding::from_run(runs.now)
+        && let RunEnding::Down { from, .. } = RunEndings::new(runs.now).of_load
     {
         findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }

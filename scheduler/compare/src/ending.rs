@@ -26,21 +26,34 @@ pub enum RunEnding {
     Unclear,
 }
 
-impl RunEnding {
+#[derive(Debug, Clone, Copy)]
+pub struct RunEndings {
+    pub of_steps: RunEnding,
     /// The load after the steps, such as a recovery or a short ramp-down, has the last word if it shows anything.
-    pub fn from_run(run: &RunRecord) -> Self {
-        let fields = &run.tminus.run;
-        let of_steps = Self::of_steps(run);
-        let later = fields
-            .steps
-            .last()
-            .and_then(|last| Self::after_steps(fields, last.to, of_steps));
-        later.unwrap_or(of_steps)
-    }
+    pub of_load: RunEnding,
+}
 
-    /// How the last step ended.
-    pub fn of_steps(run: &RunRecord) -> Self {
+/// The load after the last step. Times are in seconds after the start.
+struct LaterLoad<'a> {
+    run: &'a RunFields,
+    /// From the end of the steps to that of the last scenario.
+    seconds: Range<i64>,
+    /// When a stall of all requests began that lasts until then.
+    stall: Option<i64>,
+    of_steps: RunEnding,
+}
+
+impl RunEndings {
+    pub fn new(run: &RunRecord) -> Self {
         let fields = &run.tminus.run;
+        let of_steps = RunEnding::of_steps(fields);
+        let later = LaterLoad::new(fields, of_steps).and_then(|load| load.ending());
+        Self { of_steps, of_load: later.unwrap_or(of_steps) }
+    }
+}
+
+impl RunEnding {
+    fn of_steps(fields: &RunFields) -> Self {
         let Some(end) = fields.steps.last().map(|step| step.to) else {
             return Self::Unclear;
         };
@@ -67,53 +80,6 @@ impl RunEnding {
         }
     }
 
-    /// None if the load after the steps shows neither that the target serves, nor that it is down.
-    fn after_steps(run: &RunFields, end_of_steps: i64, of_steps: Self) -> Option<Self> {
-        let end_of_load = scenario_times(run).map(|time| time.end).max()?;
-        let stall = start_of_stall_until(run, end_of_load);
-        let later = || intervals_in(run, end_of_steps..end_of_load);
-        let seconds = run.seconds_per_interval() as i64;
-        let end_of = |interval: &IntervalFields| {
-            end_of_load.min((interval.second as i64).saturating_add(seconds))
-        };
-        // A last scenario that sends no requests says nothing about the target.
-        let end = end_of(later().rfind(|interval| stall.is_some() || interval.requests > 0)?);
-
-        // This load can be far lighter than that of the steps.
-        let is_most_enough =
-            !matches!(of_steps, Self::Down { from, to } if has_unaffected_load(run, from..to));
-        let most_successes = most_successes_while_down(run);
-        let last_serving = later().rfind(|interval| {
-            successes(interval) > most_successes
-                || (is_most_enough && have_most_succeeded(interval))
-        });
-        let from = last_serving.map_or(end_of_steps, end_of);
-
-        // The peak's timeouts end after it, and say nothing about this load.
-        let own: Vec<_> = intervals_in(run, from..end)
-            .filter(|interval| !were_sent_before(interval, end_of_steps))
-            .collect();
-        let failed = own
-            .iter()
-            .map(|interval| interval.failed)
-            .fold(0, u64::saturating_add);
-        let duration: i64 = own
-            .iter()
-            .map(|interval| end_of(interval) - interval.second as i64)
-            .sum();
-        if duration >= DOWN_SECONDS && (failed >= FAILURES_WHILE_DOWN || stall.is_some()) {
-            let from = match of_steps {
-                Self::Down { from, .. } if last_serving.is_none() => from,
-                _ => stall.unwrap_or(from),
-            };
-            Some(Self::Down { from, to: end })
-        } else if failed < MIN_MISSES {
-            last_serving.map(|_| Self::ServingUntil(end))
-        } else {
-            last_serving.map(|_| Self::Unclear)
-        }
-    }
-
     pub fn seconds_down(self) -> i64 {
         match self {
             Self::Down { from, to } => to.saturating_sub(from),
@@ -124,6 +90,78 @@ impl RunEnding {
     /// Whether this run's target went on serving when the `other` run's target was down.
     pub fn has_outlived(self, other: Self) -> bool {
         matches!((self, other), (Self::ServingUntil(end), Self::Down { from, .. }) if end.saturating_sub(from) >= DOWN_SECONDS)
+    }
+}
+
+impl<'a> LaterLoad<'a> {
+    fn new(run: &'a RunFields, of_steps: RunEnding) -> Option<Self> {
+        let start = run.steps.last()?.to;
+        let end = scenario_times(run).map(|time| time.end).max()?;
+        Some(Self {
+            run,
+            seconds: start..end,
+            stall: start_of_stall_until(run, end),
+            of_steps,
+        })
+    }
+
+    /// None if it shows neither that the target serves, nor that it is down.
+    fn ending(&self) -> Option<RunEnding> {
+        // A last scenario that sends no requests says nothing about the target.
+        let end = self.end_of_last(|interval| self.stall.is_some() || interval.requests > 0)?;
+        let served_until = self.served_until();
+        let from = served_until.unwrap_or(self.seconds.start);
+        let (failed, duration) = self.own_failures_and_duration(from..end);
+        if duration >= DOWN_SECONDS && (failed >= FAILURES_WHILE_DOWN || self.stall.is_some()) {
+            let from = match self.of_steps {
+                RunEnding::Down { from, .. } if served_until.is_none() => from,
+                _ => self.stall.unwrap_or(from),
+            };
+            Some(RunEnding::Down { from, to: end })
+        } else if served_until.is_none() {
+            None
+        } else if failed < MIN_MISSES {
+            Some(RunEnding::ServingUntil(end))
+        } else {
+            Some(RunEnding::Unclear)
+        }
+    }
+
+    /// This load can be far lighter than that of the steps, so it is enough if most of its requests succeed.
+    fn served_until(&self) -> Option<i64> {
+        let is_most_enough = match self.of_steps {
+            RunEnding::Down { from, to } => !has_unaffected_load(self.run, from..to),
+            RunEnding::ServingUntil(_) | RunEnding::Unclear => true,
+        };
+        let most_successes = most_successes_while_down(self.run);
+        self.end_of_last(|interval| {
+            successes(interval) > most_successes
+                || (is_most_enough && have_most_succeeded(interval))
+        })
+    }
+
+    /// Without the intervals in which the peak's timeouts end, because those say nothing about this load.
+    fn own_failures_and_duration(&self, seconds: Range<i64>) -> (u64, i64) {
+        let mut failed: u64 = 0;
+        let mut duration = 0;
+        for interval in intervals_in(self.run, seconds) {
+            if !were_sent_before(interval, self.seconds.start) {
+                failed = failed.saturating_add(interval.failed);
+                duration += self.end_of(interval) - interval.second as i64;
+            }
+        }
+        (failed, duration)
+    }
+
+    fn end_of_last(&self, is_wanted: impl Fn(&IntervalFields) -> bool) -> Option<i64> {
+        let mut intervals = intervals_in(self.run, self.seconds.clone());
+        Some(self.end_of(intervals.rfind(|interval| is_wanted(interval))?))
+    }
+
+    fn end_of(&self, interval: &IntervalFields) -> i64 {
+        let length = self.run.seconds_per_interval() as i64;
+        let end = (interval.second as i64).saturating_add(length);
+        end.min(self.seconds.end)
     }
 }
 

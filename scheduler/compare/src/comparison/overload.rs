@@ -6,7 +6,7 @@ use record::{MANY_FAILED_REQUESTS, Meaning, RunRecord};
 use results::{EarlierValues, GateExcuse, Topic};
 
 use super::compared_value::{ComparedValue, deny_gains_beside_failures};
-use crate::ending::RunEnding;
+use crate::ending::{RunEnding, RunEndings};
 use crate::limits::StressTest;
 use crate::margin::SEVERAL_FAILURES;
 use crate::runs::lasting_gains::LastingGains;
@@ -81,14 +81,13 @@ fn has_had_only_pauses(hung: &EarlierValues) -> bool {
 }
 
 fn has_one_side_stayed_down(now: &RunRecord, before: &[&RunRecord]) -> bool {
+    let now = RunEndings::new(now);
+    let earlier: Vec<_> = before.iter().map(|run| RunEndings::new(run)).collect();
+    let differ =
+        |one: RunEnding, other: RunEnding| one.has_outlived(other) || other.has_outlived(one);
     // A last scenario that fails in every run must not hide a target that is down before it.
-    [RunEnding::from_run, RunEnding::of_steps]
-        .iter()
-        .any(|ending_of| {
-            let ending = ending_of(now);
-            let mut earlier = before.iter().map(|run| ending_of(run));
-            earlier.all(|old| old.has_outlived(ending) || ending.has_outlived(old))
-        })
+    earlier.iter().all(|old| differ(old.of_load, now.of_load))
+        || earlier.iter().all(|old| differ(old.of_steps, now.of_steps))
 }
 
 /// The load has changed only if the limits lie apart. None if other thresholds make "held" mean something else.

@@ -11,7 +11,7 @@ use results::{LoadMeasure, Quantity, Topic};
 use super::failure_values::failed_share;
 use super::time_values::request_times;
 use super::{Basis, Role, Value};
-use crate::ending::RunEnding;
+use crate::ending::RunEndings;
 use crate::limits::StressTest;
 use crate::margin::{CAPACITY_FACTOR, Margin, ROUGH_MEDIAN_FACTOR, SAMPLES_FOR_MEDIAN};
 
@@ -117,7 +117,7 @@ fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
 
 /// How long the target was down at the end.
 fn downtime(run: &RunRecord) -> Value {
-    let time = 1e3 * RunEnding::from_run(run).seconds_down() as f64;
+    let time = 1e3 * RunEndings::new(run).of_load.seconds_down() as f64;
     let value = Value::new("downtime", "at the end", Quantity::Time, time);
     Value { role: Role::Failures, ..value }.about(Topic::Downtime)
 }
