@@ -212,7 +212,7 @@ fn doubts(
     let has_gate = runs.allowed_change.is_some();
     let mut findings = Vec::new();
     if change != Some(OverallChange::Worse)
-        && let RunEnding::Down { from, .. } = RunEndings::new(runs.now).of_load
+        && let RunEnding::Down { from, .. } = telling_ending(runs)
     {
         findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }
@@ -224,6 +224,15 @@ fn doubts(
         findings.extend(latency.and_then(|row| too_much_noise(row, runs.allowed_change)));
     }
     findings
+}
+
+/// That of the new run. A last scenario that fails in every run may ask for something that does not exist, so then only
+/// the steps tell.
+fn telling_ending(runs: &ComparedRuns) -> RunEnding {
+    let now = RunEndings::new(runs.now);
+    let ends_down =
+        |run: &RunRecord| matches!(RunEndings::new(run).of_load, RunEnding::Down { .. });
+    if runs.all().all(ends_down) { now.of_steps } else { now.of_load }
 }
 
 /// Two ramps that a threshold aborted have the same latency, and differ only in how far they got.

@@ -424,6 +424,15 @@ fn the_load_after_the_last_step_shows_whether_the_target_has_recovered() {
     // The last scenario always fails.
     check(&run("OOOOO ffffffff"), &run("fffff ffffffff"), Worse, "downtime");
     check(&run("OOOOO ffffffff"), &run("OOOOO ooffffff"), Same, "");
+    for (before, now, is_doubtful) in [
+        ("OOOOO ffffffff", "OOOOO ffffffff", false),
+        ("fffff ffffffff", "fffff ffffffff", true),
+        // The earlier run's failures began too late to tell.
+        ("OOOOO ooooooff", "OOOOO ffffffff", true),
+    ] {
+        let findings = format!("{:?}", compared(&run(before), &run(now), Some(0.1)).findings);
+        assert_eq!(findings.contains("EndedDown"), is_doubtful, "{now}: {findings}");
+    }
 }
 
 #[test]
