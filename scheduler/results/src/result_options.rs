@@ -58,8 +58,8 @@ pub struct ResultOptions {
     /// allows at least 30%
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
-    /// Pass a test that fails only --baseline-fail, and make it the first run that later ones are compared with. It needs
-    /// --history
+    /// Pass a test that fails only --baseline-fail, and make its numbers the new normal: the baseline starts over with it.
+    /// It needs --history
     // `check_accept` refuses any other word, because only a call with a gate may fail for that.
     #[arg(long, value_parser = OsStringValueParser::new().map(|word| yes_or_no(&word) == Some(true)))]
     pub accept: bool,
