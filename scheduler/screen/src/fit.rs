@@ -4,7 +4,7 @@ use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::UnicodeWidthStr;
 
 /// These stay on the line of the number before them.
-const UNITS: [&str; 8] = ["s", "ms", "min", "B", "kB", "MB", "GB", "points"];
+const UNITS: [&str; 9] = ["s", "ms", "min", "B", "kB", "MB", "GB", "point", "points"];
 /// After a colon, these words begin a command that takes up the rest of the text.
 const PROGRAMS: [&str; 2] = ["tminus", "kubectl"];
 

@@ -120,9 +120,7 @@ pub fn compared_value_text(
 pub fn change_text(difference: &Difference) -> String {
     let step = difference.now - difference.reference();
     if difference.points.is_some() {
-        let text = format!("{:+.1} points", 100.0 * step);
-        // `+2.0 points` becomes `+2 points`.
-        return text.replace(".0 ", " ");
+        return points_text(100.0 * step);
     }
     if difference.now > 0.0 && difference.reference() == 0.0 {
         return "from none".to_owned();
@@ -131,6 +129,13 @@ pub fn change_text(difference: &Difference) -> String {
     // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0%`.
     let shown_percent = if percent == 0.0 { 0.0 } else { percent };
     format!("{shown_percent:+.0}%")
+}
+
+fn points_text(points: f64) -> String {
+    let text = format!("{points:+.1}");
+    let number = text.strip_suffix(".0").unwrap_or(&text);
+    let unit = if matches!(number, "+1" | "-1") { "point" } else { "points" };
+    format!("{number} {unit}")
 }
 
 /// Whether its change is too small to write.
@@ -210,6 +215,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_one_point_is_singular() {
+        let texts = [1.0, -1.04, 1.5, 11.0, 0.0].map(points_text);
+        assert_eq!(texts, ["+1 point", "-1 point", "+1.5 points", "+11 points", "+0 points"]);
+    }
 
     #[test]
     fn a_runner_with_infinite_samples_is_missing_in_a_threshold() {
