@@ -317,20 +317,16 @@ impl LoadTest {
     /// Decides what the scripts' files and the values of `-e` travel in. Nothing changes in the clusters, so an old Job
     /// keeps running if this fails.
     async fn ask_clusters(&mut self) -> Result<(), Error> {
+        let is_undecided = self.carrier.is_none();
         let mut refusal = None;
-        let mut position = 0;
-        while position < self.jobs.len() {
-            let tries_files = self.carrier.is_none() && refusal.is_none();
-            let question = self.jobs[position].ask_for_secrets(tries_files);
-            match with_signs_of_life(question, waiting_for_cluster).await {
-                Ok(answer) => {
-                    refusal = refusal.or(answer);
-                    position += 1;
-                }
-                // This removes the Job from the list, so `position` then points to the next one.
-                Err(error) => self.leave_out_cluster(position, error)?,
+        self.in_each_cluster(async |job| {
+            let question = job.ask_for_secrets(is_undecided && refusal.is_none());
+            if let Some(why) = with_signs_of_life(question, waiting_for_cluster).await? {
+                refusal = Some(why);
             }
-        }
+            Ok(())
+        })
+        .await?;
         if let Some(why) = refusal {
             return self.give_up_secrets(&why);
         }
@@ -379,48 +375,58 @@ impl LoadTest {
     /// wants to replace it.
     async fn delete_old_jobs(&mut self) -> Result<(), Error> {
         let replace = self.options.job.replace;
-        let mut position = 0;
-        while position < self.jobs.len() {
-            let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
-            match manifest
+        self.in_each_cluster(async |JobInCluster { cluster_options, client, manifest, .. }| {
+            manifest
                 .delete_old_job(client, cluster_options, replace)
                 .await
-            {
+        })
+        .await
+    }
+
+    /// Creates the Job in each cluster. If this fails, `jobs` contains only those that were created.
+    async fn create_new_jobs(&mut self) -> Result<Creation, Error> {
+        let mut created = 0;
+        let mut refusal = None;
+        let create = async |job: &mut JobInCluster| {
+            if refusal.is_none() {
+                let JobInCluster { cluster_options, client, manifest, package } = job;
+                match manifest
+                    .create(client, cluster_options, package.as_ref())
+                    .await
+                {
+                    Ok(()) => created += 1,
+                    Err(CreationError::FilesRefused(why)) => refusal = Some(why),
+                    Err(CreationError::Other(error)) => return Err(error),
+                }
+            }
+            Ok(())
+        };
+        if let Err(error) = self.in_each_cluster(create).await {
+            self.jobs.truncate(created);
+            return Err(error);
+        }
+        let Some(why) = refusal else {
+            return Ok(Creation::Complete);
+        };
+        // The refused Job comes right after those that were created.
+        delete_jobs(&self.jobs[..=created]).await;
+        Ok(Creation::FilesRefused(why))
+    }
+
+    /// Takes the `step` for one Job after the other, and [leaves out](Self::leave_out_cluster) each for which it fails.
+    async fn in_each_cluster(
+        &mut self,
+        mut step: impl AsyncFnMut(&mut JobInCluster) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut position = 0;
+        while let Some(job) = self.jobs.get_mut(position) {
+            match step(job).await {
                 Ok(()) => position += 1,
                 // This removes the Job from the list, so `position` then points to the next one.
                 Err(error) => self.leave_out_cluster(position, error)?,
             }
         }
         Ok(())
-    }
-
-    /// Creates the Job in each cluster. If this fails, `jobs` contains only those that were created.
-    async fn create_new_jobs(&mut self) -> Result<Creation, Error> {
-        let mut position = 0;
-        while position < self.jobs.len() {
-            let JobInCluster { cluster_options, client, manifest, package } = &self.jobs[position];
-            let created = manifest
-                .create(client, cluster_options, package.as_ref())
-                .await;
-            let error = match created {
-                Ok(()) => {
-                    position += 1;
-                    continue;
-                }
-                Err(CreationError::FilesRefused(why)) => {
-                    delete_jobs(&self.jobs[..=position]).await;
-                    return Ok(Creation::FilesRefused(why));
-                }
-                Err(CreationError::Other(error)) => error,
-            };
-            // This removes the Job from the list, so `position` then points to the next one.
-            if let Err(fatal_error) = self.leave_out_cluster(position, error) {
-                // No Job was created in the clusters from this position on.
-                self.jobs.truncate(position);
-                return Err(fatal_error);
-            }
-        }
-        Ok(Creation::Complete)
     }
 
     /// Removes the Job at `position` from `jobs` after an error in its cluster, and warns the user. Returns the error
