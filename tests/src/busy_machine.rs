@@ -67,6 +67,8 @@ impl CpuTicks {
 pub fn as_with_enough_cpu(text: &str) -> String {
     let lines: Vec<_> = text
         .split('\n')
+        // Where pods are slow to end, this progress follows the verdict.
+        .filter(|line| !line.ends_with(" s for the pods to finish"))
         .map(without_use_of_cpu)
         .map(without_lack_of_cpu)
         .collect();
