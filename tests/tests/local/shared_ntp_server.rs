@@ -24,7 +24,7 @@ fn wait_until_server_knows_the_time() {
 }
 
 /// Returns the output of `tminus`, and how many runners had to wait for the server.
-fn start(runners: usize) -> (String, usize) {
+fn start(runners: usize, max_clock_error: &str) -> (String, usize) {
     wait_until_server_knows_the_time();
     let local = Local::default();
     let start = |name: &str, words: String| {
@@ -43,6 +43,7 @@ fn start(runners: usize) -> (String, usize) {
             .arg(k6())
             .arg("run")
             .arg(script("three-requests.js"))
+            .env("TMINUS_MAX_CLOCK_ERROR", max_clock_error)
             .env("TMINUS_LOG", "tminus_agent=debug");
         agents.push(Process::start(&mut agent));
     }
@@ -67,13 +68,15 @@ fn start(runners: usize) -> (String, usize) {
 #[test]
 #[ignore = "make test-ntp runs it"]
 fn fifteen_runners_start_without_delay() {
-    let (output, delayed) = start(15);
+    let (output, delayed) = start(15, "50ms");
     assert_eq!(delayed, 0, "{output}");
 }
 
 #[test]
 #[ignore = "make test-ntp runs it"]
 fn forty_runners_take_turns_and_say_why() {
-    let (output, delayed) = start(40);
+    // The first runners wait minutes for the last, and the server may refuse each renewal. Their possible drift would
+    // pass the usual 50 ms after 100 s, and they would rightly refuse to start.
+    let (output, delayed) = start(40, "500ms");
     assert!(delayed > 0 && output.contains("limits the rate of requests"), "{output}");
 }
