@@ -10,6 +10,7 @@ use screen::Stream;
 use crate::document::{Document, TargetParts, run_document};
 use crate::junit::junit_file::Suite;
 use crate::text::{self, MetricForm};
+use crate::wording::judging::verdict::fitted_verdict;
 use crate::{Deliverable, Pages, Printed, json, junit, verdict};
 
 const ALREADY_FINISHED: &str =
@@ -78,7 +79,10 @@ impl Deliverable for StageResult {
         if !self.was_followed {
             let mut log = pages.paths();
             if self.is_last {
-                log.push(Printed::verdict(Stream::Error, self.verdict(), &self.last_line()));
+                let line = fitted_verdict(&self.summary);
+                let above = text::marked_lines(&line.above, Stream::Error.window());
+                log.push(Printed::Lines(Stream::Error, above));
+                log.push(Printed::verdict(Stream::Error, self.verdict(), &line.text));
             }
             return log;
         }
@@ -141,6 +145,46 @@ impl StageResult {
             (Stream::Error, MetricForm::Table)
         } else {
             (Stream::Output, MetricForm::LikeK6)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::rc::Rc;
+
+    use results::{fixtures, summarize_not_started};
+
+    use super::*;
+
+    /// In one line, however wide the terminal is.
+    fn log_of(result: &StageResult) -> String {
+        let mut text = String::new();
+        for printed in result.log(&Pages::default(), Output::Text) {
+            if let Printed::Lines(_stream, lines) = printed {
+                text += &screen::plain_text(&lines);
+                text.push(' ');
+            }
+        }
+        text.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn the_log_has_the_whole_reason_why_a_warm_up_did_not_start() {
+        for words in 1..50 {
+            let reason = format!("{}raise it", "why ".repeat(words));
+            let mut outcome = fixtures::outcome(vec![fixtures::not_started("a", 107, &reason)]);
+            outcome.plan = None;
+            outcome.error = Some(model::Error::Impossible);
+            let warm_up = StageResult { was_followed: true, ..fixtures::summary(&outcome).into() };
+            let earlier = [Rc::new(fixtures::summary(&outcome))];
+            outcome.runners.clear();
+            outcome.error = None;
+            let main = summarize_not_started(&outcome, &earlier);
+            let main = StageResult { is_last: true, ..main.into() };
+
+            let log = format!("{} {}", log_of(&warm_up), log_of(&main));
+            assert!(log.contains(&reason), "{log}");
         }
     }
 }

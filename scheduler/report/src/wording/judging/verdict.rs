@@ -130,7 +130,13 @@ pub(crate) fn explanation(summary: &Summary) -> Vec<Clause> {
     match deciding {
         Finding::EarlierStage(earlier) => {
             let earlier = summary.earlier_stage(earlier);
-            blame(earlier_stage_text(summary, earlier), explanation(earlier))
+            // The log leaves out the verdict of a stage that did not start, which may be all that has its reason.
+            let is_listed = earlier.start_at.is_some() || problem_in_verdict(earlier).is_none();
+            let causes = blame(earlier_stage_text(summary, earlier), explanation(earlier));
+            causes
+                .into_iter()
+                .map(|cause| Clause { is_listed, ..cause })
+                .collect()
         }
         _ => Vec::from_iter(problem(summary, cause(summary, deciding))),
     }
