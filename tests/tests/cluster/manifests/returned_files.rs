@@ -31,7 +31,8 @@ fn run(namespace: &str, options: &[&str]) -> (TempDir, String) {
     }
     let mut command = Command::new(program("tminus"));
     command
-        .args(["run", "-n", namespace, "--ntp", NODE, "--lead", "2s", "--requests", "cpu=50m"])
+        // A second Job must get the start time within half of the lead, also on a busy machine.
+        .args(["run", "-n", namespace, "--ntp", NODE, "--lead", "10s", "--requests", "cpu=50m"])
         .args(["--results", "out"])
         .args(options)
         .args(["--", "--summary-export", "reports/k6.json"])
