@@ -156,6 +156,7 @@ mod tests {
     use results::{fixtures, summarize_not_started};
 
     use super::*;
+    use crate::finding_lists::problems;
 
     /// In one line, however wide the terminal is.
     fn log_of(result: &StageResult) -> String {
@@ -185,6 +186,9 @@ mod tests {
 
             let log = format!("{} {}", log_of(&warm_up), log_of(&main));
             assert!(log.contains(&reason), "{log}");
+            // A search for the limit prints only this.
+            let problem = &problems(&main.summary)[0];
+            assert!(problem.contains(&reason), "{problem}");
         }
     }
 }

@@ -5,7 +5,7 @@ use results::{ExitReason, Finding, RunnerFinding, Summary};
 
 use crate::wording::common::test_names::TestNames;
 use crate::wording::judging::findings::{about_runners, line, line_of};
-use crate::wording::judging::verdict::verdict;
+use crate::wording::judging::verdict::whole_verdict;
 use crate::wording::runners::runner_text::runner_lines;
 
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
@@ -75,5 +75,5 @@ fn earlier_stage_line(summary: &Summary, finding: &Finding) -> Option<String> {
     let earlier = summary.earlier_stage(stage);
     finding
         .is_failure()
-        .then(|| format!("stage {}: {}", earlier.stage, verdict(earlier)))
+        .then(|| format!("stage {}: {}", earlier.stage, whole_verdict(earlier).whole_text()))
 }
