@@ -139,6 +139,18 @@ fn assert_printed_whole(page: &Path, builds: u32) {
     }
 }
 
+/// A comparison passes over runs that were short of CPU, so a busy machine would choose the baseline.
+fn store_as_with_enough_cpu(history: &Path) {
+    for entry in fs::read_dir(history).unwrap() {
+        let path = entry.unwrap().path();
+        if path.to_string_lossy().ends_with("-main.json") {
+            let mut run: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            run["tminus"]["shortOfCpu"] = false.into();
+            fs::write(path, run.to_string()).unwrap();
+        }
+    }
+}
+
 fn a_pack_of_five_shows_a_gain_that_was_undone_on_each_screen_and_on_paper(mode: Mode) {
     let local = Local::with_latency(|path| {
         Duration::from_millis(path.rsplit('/').next().unwrap().parse().unwrap())
@@ -153,6 +165,7 @@ fn a_pack_of_five_shows_a_gain_that_was_undone_on_each_screen_and_on_paper(mode:
     };
     for (browse, number) in [2000, 2000, 500, 500, 500].into_iter().zip(1..) {
         Process::start(&mut command(number, &format!("BROWSE={browse}"))).ends_with(0);
+        store_as_with_enough_cpu(&local.directory.path().join("history"));
     }
     let mut killed = Process::start(command(6, "TIME=5m").process_group(0));
     until("the start of the load", || killed.output().contains("starts at").then_some(()));
