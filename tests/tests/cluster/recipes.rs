@@ -92,7 +92,9 @@ fn the_recipes_work_as_they_stand() {
     let page = fs::read_to_string(project().join("docs/pipelines.md")).unwrap();
     let directory = TempDir::new().unwrap();
     let directory = directory.path();
-    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).unwrap();
+    // The recipes have a gate, so the Job's requests take too long for a busy machine to move their time.
+    let latency = |path: &str| Duration::from_secs(u64::from(path == "/"));
+    let target = Target::start("10.89.0.1:0", latency).unwrap();
     let job = fs::read_to_string(project().join("examples/job.yaml")).unwrap();
     // The cloud's time servers are no business of a test.
     let job = job
@@ -100,6 +102,7 @@ fn the_recipes_work_as_they_stand() {
         // The recipes must abort their Job whatever name the manifest gives it.
         .replace("{name: load-test}", "{name: k6-job}")
         .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
+        .replace("p(95)<500", "p(95)<5000")
         .replace("duration: '30s'", "duration: '2s'");
     fs::write(directory.join("job.yaml"), job).unwrap();
     let script = format!(
